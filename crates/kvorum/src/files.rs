@@ -26,6 +26,12 @@ pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     (disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
+/// Fails if `dir` lacks the space for a file of this many bytes.
+pub(crate) fn check_space(dir: &Path, bytes: u64) -> Result<(), String> {
+    let Some(free) = free_bytes(dir).filter(|&free| free < bytes) else { return Ok(()) };
+    Err(format!("it has {}, and {} has only {} free", size(bytes), dir.display(), size(free)))
+}
+
 /// The size of a file with certificates, keys or revocations.
 const SETTING_BYTES: u64 = 64 * 1024 * 1024;
 
@@ -78,10 +84,7 @@ impl OpenFile {
     /// Creates a file without a name in `dir`, unless that lacks the space for `bytes`. The system
     /// removes it once it is closed, also after a crash.
     pub(crate) fn temporary(dir: &Path, bytes: u64) -> Result<Self, String> {
-        if let Some(free) = free_bytes(dir).filter(|&free| free < bytes) {
-            let (dir, bytes, free) = (dir.display(), size(bytes), size(free));
-            return Err(format!("it has {bytes}, and {dir} has only {free} free"));
-        }
+        check_space(dir, bytes)?;
         match tempfile::tempfile_in(dir) {
             Ok(file) => Ok(Self { file, size: 0.into() }),
             Err(error) => Err(format!("cannot create a file in {}: {error}", dir.display())),

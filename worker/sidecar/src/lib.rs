@@ -91,11 +91,12 @@ impl Sidecar {
         Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
     }
 
-    /// Keeps backups of the followed cluster in the member's files, if it has any.
+    /// Keeps backups of the followed cluster, and the keys that an import deletes, in the member's
+    /// files, if it has any.
     #[wasm_bindgen(js_name = spoolIn)]
     pub fn spool_in(&mut self, files: Option<Files>) {
         if let Some((source, files)) = self.follow.as_mut().zip(files) {
-            source.spool_in(spool::new_spool(files));
+            source.use_files(spool::new_spool(files.clone()), spool::saved_files(files));
         }
     }
 

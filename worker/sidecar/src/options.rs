@@ -73,6 +73,7 @@ impl FollowOptions {
             has_progress_requests: false,
             memory_bytes,
             new_spool: None,
+            saved_files: None,
             data_dir: None,
         };
         Source::new(JsUpstream(SendWrapper::new(upstream)), settings)

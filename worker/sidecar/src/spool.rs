@@ -1,11 +1,12 @@
-//! Keeps a backup of the followed cluster in a file of the member's directory.
+//! The files of a replica in the member's directory: a backup of the followed cluster, and the keys
+//! that its import deletes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use api::Bytes;
 use js_sys::{Object, Reflect};
 use send_wrapper::SendWrapper;
-use sidecar::follow::{NewSpool, Spool};
+use sidecar::follow::{NewFile, NewSpool, SavedFiles, Spool};
 use wasm_bindgen::prelude::*;
 
 /// The beginning of the names of spools.
@@ -39,6 +40,9 @@ extern "C" {
     #[wasm_bindgen(method, catch)]
     fn write(this: &Handle, bytes: &[u8], options: &Object) -> Result<usize, JsValue>;
 
+    #[wasm_bindgen(method, catch, js_name = getSize)]
+    fn size(this: &Handle) -> Result<f64, JsValue>;
+
     #[wasm_bindgen(method, catch)]
     fn flush(this: &Handle) -> Result<(), JsValue>;
 
@@ -55,9 +59,41 @@ pub(crate) fn new_spool(files: Files) -> NewSpool {
     let files = SendWrapper::new(files);
     Box::new(move |_| {
         let name = format!("{PREFIX}{}", NEXT.fetch_add(1, Ordering::Relaxed));
-        let handle = SendWrapper::new(files.open(&name).map_err(message)?);
-        Ok(Box::new(File { files: files.clone(), handle, name, size: 0.into() }))
+        Ok(Box::new(File::create(&files, name)?))
     })
+}
+
+pub(crate) fn saved_files(files: Files) -> Box<dyn SavedFiles> {
+    Box::new(Directory(SendWrapper::new(files)))
+}
+
+struct Directory(SendWrapper<Files>);
+
+impl SavedFiles for Directory {
+    fn names(&self) -> Result<Vec<String>, String> {
+        self.0.names().map_err(message)
+    }
+
+    fn size(&self, name: &str) -> Result<u64, String> {
+        let handle = self.0.open(name).map_err(message)?;
+        let size = handle.size();
+        Ok(handle.close().and(size).map_err(message)? as u64)
+    }
+
+    fn create(&self, name: &str, _: u64) -> Result<Box<dyn NewFile>, String> {
+        if self.names()?.iter().any(|other| other == name) {
+            self.remove(name)?;
+        }
+        Ok(Box::new(File::create(&self.0, name.into())?))
+    }
+
+    fn remove(&self, name: &str) -> Result<(), String> {
+        self.0.remove(name).map_err(message)
+    }
+
+    fn location(&self, name: &str) -> String {
+        format!("{name} among this member's files")
+    }
 }
 
 struct File {
@@ -65,6 +101,27 @@ struct File {
     handle: SendWrapper<Handle>,
     name: String,
     size: AtomicU64,
+    /// Whether the file stays once it is closed.
+    is_kept: bool,
+}
+
+impl File {
+    fn create(files: &SendWrapper<Files>, name: String) -> Result<Self, String> {
+        let handle = SendWrapper::new(files.open(&name).map_err(message)?);
+        Ok(Self { files: files.clone(), handle, name, size: 0.into(), is_kept: false })
+    }
+}
+
+impl NewFile for File {
+    fn append(&mut self, bytes: &[u8]) -> Result<(), String> {
+        Spool::append(&*self, bytes)
+    }
+
+    fn finish(mut self: Box<Self>) -> Result<(), String> {
+        self.handle.flush().map_err(message)?;
+        self.is_kept = true;
+        Ok(())
+    }
 }
 
 impl backup::Source for File {
@@ -94,8 +151,10 @@ impl Spool for File {
 
 impl Drop for File {
     fn drop(&mut self) {
-        // If this fails, the file is removed at the next start.
-        let _ = self.handle.close().and_then(|()| self.files.remove(&self.name));
+        if self.handle.close().is_ok() && !self.is_kept {
+            // If this fails, the next start removes a spool, and the next import replaces its keys.
+            let _ = self.files.remove(&self.name);
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use async_trait::async_trait;
 use ctl::{Cluster, Stream, Target, methods};
 use sidecar::follow::{Answers, NewSpool, Settings, Source, Upstream};
 
+use super::saved_files::InDirectory;
 use crate::files::OpenFile;
 use crate::grpc_client::members::{CallStream, Members};
 
@@ -74,6 +75,8 @@ impl FollowArgs {
         let target = target(self.follow.clone(), self.follow_cacert.as_ref(), certificate);
         let target = Target { flag_prefix: Some("--follow-"), ..target };
         let members = Members::at(target).map_err(|why| anyhow!("--follow: {why}"))?;
+        // The path of a member in memory is a device.
+        let dir = Some(data_dir).filter(|dir| dir.is_dir() || !dir.exists());
         let settings = Settings {
             urls: self
                 .follow
@@ -86,7 +89,8 @@ impl FollowArgs {
             has_certificate: certificate.is_some(),
             has_progress_requests: true,
             memory_bytes: u64::MAX,
-            new_spool: new_spool(data_dir),
+            new_spool: dir.map(Path::to_owned).map(new_spool),
+            saved_files: dir.map(|dir| Box::new(InDirectory(dir.into())) as _),
             data_dir: Some(
                 std::path::absolute(data_dir)?.components().as_path().display().to_string(),
             ),
@@ -95,10 +99,9 @@ impl FollowArgs {
     }
 }
 
-/// Creates spools in the data directory; `None` for a member in memory, whose path is a device.
-fn new_spool(data_dir: &Path) -> Option<NewSpool> {
-    let dir = Some(data_dir.to_owned()).filter(|dir| dir.is_dir() || !dir.exists())?;
-    Some(Box::new(move |bytes| Ok(Box::new(OpenFile::temporary(&dir, bytes)?))))
+/// Creates spools in the data directory.
+fn new_spool(dir: PathBuf) -> NewSpool {
+    Box::new(move |bytes| Ok(Box::new(OpenFile::temporary(&dir, bytes)?)))
 }
 
 /// The connection settings for the members of another cluster.

@@ -36,6 +36,7 @@ mod peers;
 mod ports;
 mod requests;
 mod restore;
+mod saved_files;
 mod scrape;
 pub(crate) mod security;
 mod sidecar_host;

@@ -1,10 +1,13 @@
 //! Replicas of a real etcd that is restored, frozen or gone, or whose users change. And replicas
 //! that nobody feeds, or that follow a replica.
 
+use api::cluster::{Invitation, MemberAddRequest};
+use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
+
 use crate::common::ctl::try_ctl;
 use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{self, Server, free_port, put, start_all};
-use crate::common::wait::{until_ok_blocking, wait_until};
+use crate::common::wait::{until_ok, until_ok_blocking, wait_until};
 use crate::follow::{etcd, replica, value, wait_until_loaded};
 use crate::from_etcd::{run_by_etcd, run_line};
 use crate::tls::Authority;
@@ -201,6 +204,80 @@ async fn the_status_names_what_keeps_a_replica_from_following() {
     let mut anonymous = replica(&etcd, &[]);
     anonymous.start();
     until_it_says(&anonymous, "--user root:secret endpoint status", "set KVORUM_FOLLOW_USER");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them() {
+    let mut source = server::start_one().await;
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    source.kv().put(put("kept", "1")).await.expect("put");
+    source.terminate();
+    server::copy_dir(&source.data(), &dir.path().join("old"));
+    source.start_and_wait().await;
+    let lease = try_ctl(&source, "lease grant 1000").out;
+    let lease = lease.split(' ').nth(1).expect("an id");
+    // These values need several parts of the history.
+    let large = "x".repeat(900_000);
+    for (key, value) in [("lost", "older"), ("large", &large), ("larger", &large)] {
+        source.kv().put(put(key, value)).await.expect("put");
+    }
+    until_it_says(&source, &format!("put lost precious --lease={lease}"), "OK");
+    let mut ours = replica(&source, &[]);
+    ours.start();
+    until_it_says(&ours, "get lost", "precious");
+    ours.terminate();
+
+    source.terminate();
+    let mut source = source.at(dir.path().join("old"));
+    source.start_and_wait().await;
+    for _ in 0..10 {
+        source.kv().put(put("new", "1")).await.expect("put");
+    }
+    until_it_says(&source, "compact 12 --physical", "compacted");
+    // A directory in the place of the unfinished file makes the saving fail.
+    let file = ours.data().join("deleted-keys-6.db");
+    std::fs::create_dir(file.with_extension("db.part")).expect("create a directory");
+    ours.start();
+    until_it_says(&ours, "endpoint status", "cannot save the keys");
+    until_it_says(&ours, "get lost --consistency=s", "precious");
+    ours.terminate();
+    std::fs::remove_dir(file.with_extension("db.part")).expect("remove the directory");
+    ours.start();
+    until_it_says(&ours, "get new", "1");
+    assert_eq!(value(&ours, "lost").await, "");
+    assert!(ours.printed().contains(&format!("in the backup {}", file.display())));
+
+    let data = dir.path().join("saved");
+    let restore = format!("snapshot restore {} --data-dir {}", file.display(), data.display());
+    assert_eq!(try_ctl(&ours, &restore).code, Some(0));
+    let mut saved = server::members(&["default"]).remove(0).at(data);
+    saved.start_and_wait().await;
+    assert_eq!(try_ctl(&saved, "get a z --keys-only").out, "large\n\nlarger\n\nlost\n\n");
+    assert_eq!(value(&saved, "larger").await, large);
+    let lost = try_ctl(&saved, "get lost -w fields").out;
+    assert!(lost.contains("precious") && lost.contains("\"Lease\" : 0"), "{lost}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invitation_to_a_replica_ends_with_its_lease() {
+    let source = server::start_one().await;
+    let mut ours = replica(&source, &[]);
+    ours.start();
+    wait_until_loaded(&ours).await;
+    let granted = try_ctl(&source, "lease grant 1000").out;
+    let id = granted.split(' ').nth(1).expect("an id");
+    let lease = i64::from_str_radix(id, 16).expect("a number");
+    let invitation = Some(Invitation { lease, ..<_>::default() });
+    let add = MemberAddRequest { invitation, ..<_>::default() };
+    // The replica refuses this until it has copied the lease.
+    until_ok(async || ClusterClient::new(ours.channel()).member_add(add.clone()).await).await;
+    assert!(try_ctl(&ours, "member list").out.contains("invited"));
+    until_it_says(&source, &format!("lease revoke {id}"), "revoked");
+    let has_ended = async || {
+        let list = try_ctl(&ours, "member list").out;
+        list.contains("started") && !list.contains("invited")
+    };
+    wait_until(has_ended, || ours.printed()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -18,6 +18,7 @@ import { hostWithServices } from '../object/hosting.js';
 import { DATABASE_BYTES, QUOTA_MAX_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
 import { dueRevision } from './compactor.js';
+import { deletedKeysResponse } from './deleted-keys.js';
 import { Entrance } from './entrance.js';
 import { GUEST_PATH, LEADER_ONLY } from './guests.js';
 import { ATTACH_PATH, Links, PEER_PATH } from './links.js';
@@ -49,6 +50,7 @@ export class Member extends DurableObject {
   #call = (path, request) => this.#services.callAsHost(path, request);
   #consoles;
   #entrance;
+  #files;
   #history;
   #compacted = 0;
   #report;
@@ -97,6 +99,11 @@ export class Member extends DurableObject {
     // The next alarm tries again.
     this.#services.callAsHost('kv/compaction', { revision }).then(() => true, ({ code }) => code === 11)
       .then((isDone) => { if (isDone) this.#compacted = revision; });
+  }
+
+  async deletedKeys(file) {
+    await this.#started;
+    return deletedKeysResponse(this.#files, file);
   }
 
   // For guests.js and people.js.
@@ -157,6 +164,7 @@ export class Member extends DurableObject {
       this.#history = history(env);
       const tables = new Tables(ctx.storage).create();
       const files = new SqlFiles(tables, bytesOf(env, 'DATABASE_BYTES') ?? DATABASE_BYTES);
+      this.#files = files;
       const options = { ...optionsOf(env, name), files, clock: objectClock(this.#loop) };
       const { host, services } = hostWithServices(wasm, options, this.#loop, (message) => this.#tell(message));
       [this.#host, this.#services] = [host, services];

@@ -97,7 +97,8 @@ impl Feed<'_> {
                 continue;
             }
             // A replica that has data goes on serving it until its disk has more space.
-            let waits_for_disk = error.text().starts_with(NO_SPOOL) && self.member.reached() > 1;
+            let waits_for_disk = matches!(error, Error::Other(Code::ResourceExhausted, _))
+                || error.text().starts_with(NO_SPOOL) && self.member.reached() > 1;
             if let Error::Other(Code::FailedPrecondition, text) = &error
                 && !waits_for_disk
             {

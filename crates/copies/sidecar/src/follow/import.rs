@@ -23,6 +23,7 @@ use super::batcher::{Batcher, ChangeBatch};
 use super::compare::{Comparer, key_differs};
 use super::load::{Loaded, load};
 use super::local::{self, Local, Version};
+use super::saved_keys;
 use super::source::Source;
 use super::status::Status;
 use super::users::Users;
@@ -138,9 +139,9 @@ impl Importer<'_> {
             .then(|| HistoryRow { key: row.key.to_vec().into(), value: row.value.to_vec().into() })
     }
 
-    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted.
-    /// Fails if a key that has not changed there since the local `revision` is different here:
-    /// that cluster may have been restored since the feed has last checked it.
+    /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted, and
+    /// saves those keys. Fails if a key that has not changed there since the local `revision` is
+    /// different here: that cluster may have been restored since the feed has last checked it.
     async fn reconcile_keys(
         &self,
         loaded: &Loaded,
@@ -171,9 +172,10 @@ impl Importer<'_> {
         if let Some(key) = missing.filter(|_| was_restored || !has_gap) {
             return Err(self.comparer.stop_serving(revision, &key_differs(key)).await);
         }
-        if !has_gap {
+        if !has_gap || ours.is_empty() {
             return Ok(Vec::new());
         }
+        saved_keys::save(self.source.settings.saved_files.as_deref(), self.member, &ours).await?;
         let main = revision + 1;
         let deletion = |(sub, key)| {
             let row = KeyValue { key, mod_revision: main, ..KeyValue::default() };

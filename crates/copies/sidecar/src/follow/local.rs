@@ -59,7 +59,10 @@ pub(super) async fn propose_out_of_band(
 }
 
 /// Reads a part of the replica's history, even while an import is incomplete.
-async fn history(member: &Member, part: HistoryPartRequest) -> Result<HistoryPartResponse> {
+pub(super) async fn history(
+    member: &Member,
+    part: HistoryPartRequest,
+) -> Result<HistoryPartResponse> {
     member.call(HistoryPartRequest { incomplete: true, ..part }).await
 }
 

@@ -27,6 +27,7 @@ mod operator;
 mod prefix;
 mod replica;
 mod router;
+mod saved_keys;
 mod source;
 mod spool;
 mod status;
@@ -37,6 +38,7 @@ mod waits;
 use std::sync::Arc;
 
 pub(crate) use self::replica::Replica;
+pub use self::saved_keys::{NewFile, SavedFiles};
 pub use self::source::{Answers, Settings, Source, Upstream};
 pub use self::spool::{NewSpool, Spool};
 use crate::member::Member;

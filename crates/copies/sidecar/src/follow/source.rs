@@ -14,6 +14,7 @@ use api::{Bytes, Code, Error, Result, prefix_end};
 use async_trait::async_trait;
 use tokio::sync::watch;
 
+use super::saved_keys::SavedFiles;
 use super::spool::NewSpool;
 use crate::member::{lock, typed};
 use crate::runtime::timeout;
@@ -73,6 +74,8 @@ pub struct Settings {
     pub memory_bytes: u64,
     /// Creates the file for a backup of the followed cluster; `None` if the member has no files.
     pub new_spool: Option<NewSpool>,
+    /// Where keys are saved before an import deletes them; `None` if the member has no files.
+    pub saved_files: Option<Box<dyn SavedFiles>>,
     /// The data directory of this member, for messages.
     pub data_dir: Option<String>,
 }
@@ -109,9 +112,11 @@ impl Source {
         })
     }
 
-    /// Sets [`Settings::new_spool`], for a host that opens its files later.
-    pub fn spool_in(&mut self, new_spool: NewSpool) {
+    /// Sets [`Settings::new_spool`] and [`Settings::saved_files`], for a host that opens its files
+    /// later.
+    pub fn use_files(&mut self, new_spool: NewSpool, saved_files: Box<dyn SavedFiles>) {
         self.settings.new_spool = Some(new_spool);
+        self.settings.saved_files = Some(saved_files);
     }
 
     /// Whether all keys of a range are followed.

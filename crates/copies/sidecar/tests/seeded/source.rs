@@ -225,6 +225,7 @@ impl Cluster {
             has_progress_requests,
             memory_bytes: u64::MAX,
             new_spool: None,
+            saved_files: None,
             data_dir: Some("data".into()),
         };
         Source::new(self.clone(), settings).expect("valid settings")
