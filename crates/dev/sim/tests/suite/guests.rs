@@ -250,7 +250,6 @@ fn an_invitation_ends_at_its_time_although_its_lease_begins_anew() {
         fixture.cluster.start("10").expect("start the node");
         assert!(fixture.succeeds("10", &put_of(1)), "seed {seed}: the invitation has ended early");
 
-        // This guest knocks before any leader can have revoked the invitation.
         restart_at(&mut fixture, deadline);
         fixture.cluster.start("11").expect("start the node");
         assert!(!fixture.succeeds("11", &put_of(1)), "seed {seed}: a late guest was admitted");
@@ -274,4 +273,22 @@ fn a_member_without_a_leader_rejects_the_ticket_of_an_overdue_invitation() {
     assert!(fixture.cluster.node("1").expect("it runs").admits(&ticket));
     fixture.cluster.run_until(fixture.cluster.now() + 22_000);
     assert!(!fixture.cluster.node("1").expect("it runs").admits(&ticket));
+}
+
+#[test]
+fn a_guest_that_comes_between_the_deadline_and_the_revocation_is_refused() {
+    for seed in 0..6 {
+        let mut fixture = Fixture::new(seed, 1, StorageLimits::NATIVE);
+        // The invitation is made within this second, and so ends 20 s after the next one begins.
+        let second = fixture.cluster.now().next_multiple_of(1000);
+        fixture.cluster.run_until(second + 100);
+        fixture.invite_for(INVITATION_KEY + 1, 20);
+        // After this restart, the tick that revokes it comes 90 ms after the deadline.
+        fixture.cluster.crash("1", Crash::Lose);
+        fixture.cluster.run_until(second + 5090);
+        fixture.cluster.start("1").expect("start the node");
+        fixture.cluster.run_until(second + 21_000);
+        fixture.cluster.start("10").expect("start the node");
+        assert!(!fixture.succeeds("10", &put_of(1)), "seed {seed}: a late guest was admitted");
+    }
 }
