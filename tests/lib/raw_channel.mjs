@@ -11,7 +11,7 @@ export async function rawChannel(stage, stores, name, { route = 'socket' } = {})
   const socket = new WebSocket(url, ['Bearer', await stores.token(name)]);
   stage.others.unshift({ end: () => socket.terminate() });
   await once(socket, 'open');
-  socket.send('{"session":"1"}');
+  socket.send('{"session":"1","pieces":true}');
   await new Promise((resolve) => socket.on('message', (data) => /session/.test(data) && resolve()));
   let id = 0;
   return {

@@ -79,3 +79,40 @@ withTabs('a put whose answer is lost is not sent again', async (life, [a, , owne
   await life.settle();
   assert.equal(put.error?.unsent, false);
 });
+
+/** A tab that only posts messages, with the version that 0.4.0 has. */
+function outdatedTab(world, onMessage) {
+  const [{ name }] = world.channels;
+  const page = { world, pipe: () => (task) => world.at(world.now + 1, task) };
+  const channel = { name, page, onmessage: ({ data }) => onMessage(data) };
+  world.channels.add(channel);
+  return (message) => {
+    const data = { from: 'old', version: 2, ...message };
+    for (const other of world.channels) if (other !== channel) other.onmessage({ data });
+  };
+}
+
+withTabs('an outdated tab is told to reload', async (life, [a], world) => {
+  const heard = [];
+  const post = outdatedTab(world, (message) => message.to === 'old' && heard.push(message));
+  post({ id: 0, knock: true, wantsMembers: true });
+  await world.until('the ack', () => heard.length === 1);
+  post({ to: heard[0].from, id: 1, path: '/v3/kv/put', request: { key: btoa('k') } });
+  await world.until('the refusal', () => heard.length === 2);
+  assert.deepEqual([heard[1].from, heard[1].id, heard[1].code], [heard[0].from, 1, 9]);
+  assert.match(heard[1].answer, /this tab runs a release before 0.5.0.*reload it/);
+  assert.ifError((await life.run(a, 'put')).error);
+});
+
+withTabs('an outdated owner gets no request', async (life, [a, , owner], world) => {
+  await owner.tab.freeze();
+  let isThere = true;
+  const post = outdatedTab(
+    world,
+    ({ from, knock }) => isThere && knock && post({ to: from, id: 0 }),
+  );
+  const { error } = await life.run(a, 'put');
+  assert.match(error.message, /another tab runs a release before 0.5.0.*reload it/);
+  assert.ok(error.unsent);
+  isThere = false;
+});

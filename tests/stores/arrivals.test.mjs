@@ -133,3 +133,11 @@ test('requests that end while their writes wait lose none that has arrived', asy
     assert.ok(sent.length > 30 && sent.every(({ isApplied }) => isApplied), `seed ${seed}`);
   }
 });
+
+test('a write without a number is refused, and its Worker is told to redeploy', async () => {
+  for (const place of [undefined, { client: 'a', lane: 'put' }]) {
+    const { code, text } = await new Arrivals().admit(place, assert.fail);
+    assert.equal(code, 9);
+    assert.match(text, /redeploy it; nothing was written/);
+  }
+});

@@ -8,28 +8,32 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { deployVersions } from '../lib/released.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { until } from '../lib/until.mjs';
 
 const ALL_KEYS = { key: btoa('\0'), range_end: btoa('\0') };
 
-/** Runs today's package on the objects of a release. Also returns what the release has answered. */
-async function openReleased(stage, release, more) {
-  const fixture = fileURLToPath(
-    new URL(`../directories/${release}/stores.tar.gz`, import.meta.url),
-  );
-  // The subclass of this Worker creates tables with the names that the store's had in 3a1c10af.
+/** Runs today's package on the objects in an archive of tests/directories. */
+async function openObjects(stage, archive, more) {
+  const fixture = fileURLToPath(new URL(`../directories/${archive}`, import.meta.url));
   const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
-  const vars = { TABLES: ['files', 'pages'] };
-  const stores = await Stores.start(stage, { main, vars, uniqueKey: 's', ...more });
+  const stores = await Stores.start(stage, { main, uniqueKey: 's', ...more });
   const { dir } = stores.project;
   await stores.kill();
   await rm(join(dir, 'objects'), { recursive: true });
   await promisify(execFile)('tar', ['-xzf', fixture, '-C', dir]);
   await stores.run();
-  return { stores, range: JSON.parse(await readFile(join(dir, 'range.json'), 'utf8')) };
+  return stores;
+}
+
+/** Opens the stores of a release. Also returns what the release has answered. */
+async function openReleased(stage, release, more) {
+  // The subclass of this Worker creates tables with the names that the store's had in 3a1c10af.
+  const vars = { TABLES: ['files', 'pages'] };
+  const stores = await openObjects(stage, `${release}/stores.tar.gz`, { vars, ...more });
+  const range = JSON.parse(await readFile(join(stores.project.dir, 'range.json'), 'utf8'));
+  return { stores, range };
 }
 
 scene('the stores of 3a1c10af open with all their keys', async (stage) => {
@@ -98,44 +102,12 @@ for (const release of ['fc59a8ba', '493af0a9', '8360f6e9', '15f7ac77'])
     },
   );
 
-scene(
-  'after a rollback 3a1c10af fails on a store, and leaves it whole',
-  async (stage) => {
-    const stores = await Stores.start(stage);
-    const [renamed, created] = [stores.client('renamed'), stores.client('created')];
-    await deployVersions(stores, { object: 'released' });
-    await renamed.put('k', 'v');
-    await deployVersions(stores, { object: 'today' });
-    await renamed.get('k');
-    await created.put('k', 'v');
-    await deployVersions(stores, { object: 'released' });
-    for (const etcd of [renamed, created]) {
-      for (const call of [() => etcd.get('k'), () => etcd.put('k', 'w'), () => etcd.destroy()])
-        await assert.rejects(call, /no such column: fields/);
-    }
-    await deployVersions(stores, { object: 'today' });
-    for (const etcd of [renamed, created]) assert.equal((await etcd.get('k')).kvs[0].value, 'v');
-  },
-  { long: true },
-);
-
+// Before its first put, each object had tables of the application: `pages` in a, `Files` in capital,
+// and `files` and `pages` in both.
 scene(
   "a store that 3a1c10af has written into the application's table is refused",
   async (stage) => {
-    const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
-    const stores = await Stores.start(stage, { main });
-    await deployVersions(stores, { object: 'released' });
-    const files = '(id INTEGER PRIMARY KEY, name TEXT, size INTEGER, mime TEXT)';
-    for (const [name, tables] of Object.entries({
-      a: ['pages (slug TEXT, html TEXT)'],
-      capital: [`Files ${files}`],
-      both: [`files ${files}`, 'pages (id integer primary key, data blob)'],
-    })) {
-      for (const table of tables)
-        await stores.act('object', name, 'query', `CREATE TABLE ${table}`);
-      await stores.client(name).put('k', 'v');
-    }
-    await deployVersions(stores, { object: 'today' });
+    const stores = await openObjects(stage, '3a1c10af/stores-in-foreign-tables.tar.gz');
     await assert.rejects(stores.client('a').get('k'), /the application's table "pages"/);
     for (const name of ['capital', 'both'])
       await assert.rejects(stores.client(name).get('k'), /the application's table "files"/);
@@ -143,5 +115,4 @@ scene(
     await stores.act('restoreFrom', 'a', 'b');
     assert.equal((await stores.client('a').get('k')).kvs[0].value, 'restored');
   },
-  { long: true },
 );

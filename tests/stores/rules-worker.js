@@ -129,8 +129,8 @@ Object.assign(actions, {
     const answers = await Promise.all(writes.map(([method, ...args]) => etcd[method](...args)));
     return answers.map(({ revision }) => revision);
   },
-  /** Calls an object as a Worker of release 0.2.0 does for a token. */
-  asOlderWorker: (env, name, ...call) =>
+  /** Calls an object for a token, but passes no claims. */
+  withoutClaims: (env, name, ...call) =>
     env.STORES.getByName(name).kvorumCall({ store: name, access: 'write', prefix: '' }, ...call),
 });
 

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 
+import { Assembly, isPiece } from '../../worker/package/client/pieces.js';
 import { startRooms } from '../lib/rooms.mjs';
 import { scene } from '../lib/scene.mjs';
 import { seeds } from '../lib/seeds.mjs';
@@ -35,8 +36,10 @@ async function open(stores, token, heard) {
   const url = `${stores.url.replace('http', 'ws')}/one/v3/kvorum/socket`;
   const socket = new WebSocket(url, ['Bearer', token]);
   socket.on('close', () => socket.emit('handled', 'the socket has closed without a reason'));
+  const assembly = new Assembly();
   socket.on('message', (data) => {
-    const text = String(data);
+    const text = isPiece(String(data)) ? assembly.add(String(data)) : String(data);
+    if (!text) return;
     if (text.startsWith('{"acknowledge":')) return socket.send(text);
     // The pong carries TCP's acknowledgement, for which workerd's next message would wait 40 ms.
     socket.pong();

@@ -37,7 +37,7 @@ export class Messages {
   }
 
   greeting() {
-    return this.#text({ session: `${this.below(1000)}` }, 10);
+    return this.#text({ session: `${this.below(1000)}`, pieces: true }, 10);
   }
 
   requests() {

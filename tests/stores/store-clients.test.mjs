@@ -1,11 +1,8 @@
 // Clients of a store outlast restarts, deployments and connections that go silent.
 
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 
 import { startEtcd } from '../lib/etcd.mjs';
-import { deployVersions, installReleased } from '../lib/released.mjs';
 import { scene } from '../lib/scene.mjs';
 import {
   actAsPage,
@@ -184,54 +181,6 @@ scene(
       [await stores.act('starts', 's'), (await stores.act('counts')).sockets],
       [2, 3],
     );
-  },
-  { long: true },
-);
-
-scene(
-  "pages, Workers and objects of 3a1c10af and of today work together, with today's wasm",
-  async (stage) => {
-    const stores = await Stores.start(stage);
-    const released = await import(pathToFileURL(join(await installReleased(stores), 'common.js')));
-    const beat = await manualBeats(stores);
-    const sockets = actAsPage(stage);
-    for (const [worker, object] of [
-      ['today', 'released'],
-      ['released', 'today'],
-    ]) {
-      await deployVersions(stores, { worker, object });
-      // Today's object goes on with the data of the released one.
-      const etcd = stores.client('s');
-      const token = await stores.token('s');
-      const clients = [released, stores.kvorum].flatMap((kvorum) =>
-        [{ token }, { token, headers: { Over: 'HTTP' } }].map((options) =>
-          connectTo(stage, kvorum, `${stores.url}/kv`, options),
-        ),
-      );
-      const watches = clients.map((client) => client.watch(object));
-      await Promise.all(watches.map(({ ready }) => ready));
-      const plain = await stores.socket(token, 'watch', { create_request: { key: btoa(object) } });
-      await until('the watch', () => plain.heard.length === 1);
-      const inWorker = stores.act('watch', 's', object, 1, { revision: 1 });
-      inWorker.catch(() => {});
-      beat();
-      assert.equal(sockets.filter(({ sent }) => sent.includes(PING)).length, +(object === 'today'));
-
-      await etcd.put(object, 'v');
-      assert.deepEqual(await Promise.all(watches.map(nextValue)), ['v', 'v', 'v', 'v']);
-      assert.deepEqual(await inWorker, [`put ${object}`]);
-      await until('the event', () => plain.heard[1].result.events);
-      await Promise.all([
-        ...clients.map((client) => client.lock('lock', () => {})),
-        stores.act('increment', 's'),
-        stores.act('lock', 's', { name: btoa(object) }, 60_000),
-      ]);
-      const body = await (await fetch(`${stores.url}/backup/s`)).arrayBuffer();
-      await (await fetch(`${stores.url}/restore/${object}`, { method: 'POST', body })).text();
-      assert.equal((await stores.client(object).get(object)).kvs[0].value, 'v');
-      await Promise.all(clients.map((client) => client.close()));
-    }
-    assert.equal((await stores.client('s').get('counter')).kvs[0].value, '2');
   },
   { long: true },
 );

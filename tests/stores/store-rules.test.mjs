@@ -69,8 +69,8 @@ scene('no kind of write gets past a rule', async (stage) => {
       assert.equal(error.code, 7, path);
     }
   }
-  const older = await stores.act('asOlderWorker', 'notes', '/v3/kv/put', JSON.stringify({ key }));
-  assert.match(older.text, /older release that passes no claims; nothing was written/);
+  const refusal = await stores.act('withoutClaims', 'notes', '/v3/kv/put', JSON.stringify({ key }));
+  assert.match(refusal.text, /passes no claims: redeploy it; nothing was written/);
   assert.equal((await worker.get('k')).revision, revision);
 });
 

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 
 import { startEtcd } from '../lib/etcd.mjs';
-import { deployVersions, installReleased } from '../lib/released.mjs';
 import { startRooms, view } from '../lib/rooms.mjs';
 import { scene } from '../lib/scene.mjs';
 import { connectTo, nextValue } from '../lib/store_clients.mjs';
@@ -239,33 +238,33 @@ scene('a page takes the socket when it is offered, and HTTP when there is none',
   assert.equal(sockets.filter(({ heard }) => /endsAt/.test(heard)).length, 1);
 });
 
-scene('pages and stores of an earlier release, and etcd, work with this one', async (stage) => {
+scene('a greeting from before 0.5.0 is refused by either side', async (stage) => {
   const { stores, page } = await startRooms(stage);
-  const check = async (etcd, value) => {
-    const seen = [];
-    etcd.live('k').subscribe(([kv]) => seen.push(kv?.value));
-    await Promise.all([etcd.put('k', 'first'), until('a read', () => seen.length)]);
-    await etcd.put('k', value);
-    await until(value, () => seen.includes(value));
-    await etcd.close();
+  const { prototype } = globalThis.WebSocket;
+  const { send, emit } = prototype;
+  const put = async () => (await page('a')).etcd.put('k', '');
+  prototype.send = function (text) {
+    send.call(this, text.replace(',"pieces":true', ''));
   };
-  await check(
-    connectTo(stage, stores.kvorum, (await startEtcd(stage)).url, { socket: true }),
-    'etcd',
-  );
-  const released = await import(`${await installReleased(stores)}/common.js`);
-  await check(
-    connectTo(stage, released, `${stores.url}/one`, { token: await stores.token('a') }),
-    'old page',
-  );
-  for (const [object, worker, route] of [
-    ['released', 'today', 'one'],
-    ['today', 'released', 'kv'],
-    ['released', 'released', 'kv'],
-  ]) {
-    await deployVersions(stores, { object, worker });
-    await check((await page(object + worker, { route })).etcd, 'new page');
-  }
+  await assert.rejects(put, { code: 9, message: /this client runs .* reload the page/ });
+  prototype.send = send;
+  prototype.emit = function (event, data, ...more) {
+    const changed =
+      event === 'message' ? Buffer.from(`${data}`.replace('receiptMs', 'other')) : data;
+    return emit.call(this, event, changed, ...more);
+  };
+  await assert.rejects(put, { code: 9, message: /this store runs .* redeploy its Worker/ });
+  assert.equal((await stores.client('a').get('k')).count, 0);
+});
+
+scene('a client with the option socket works with etcd', async (stage) => {
+  const { stores } = await startRooms(stage);
+  const etcd = connectTo(stage, stores.kvorum, (await startEtcd(stage)).url, { socket: true });
+  const seen = [];
+  etcd.live('k').subscribe(([kv]) => seen.push(kv?.value));
+  await Promise.all([etcd.put('k', 'first'), until('a read', () => seen.length)]);
+  await etcd.put('k', 'second');
+  await until('the change', () => seen.includes('second'));
 });
 
 scene(

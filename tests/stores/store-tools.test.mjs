@@ -152,7 +152,7 @@ scene(
     );
     await dev(
       async (url) =>
-        /kvorum-base/.test(await (await fetch(`${url}/a/`)).text()) &&
+        /kvorum-build/.test(await (await fetch(`${url}/a/`)).text()) &&
         (await fetch(`${url}/a/assets/boot.js`)).ok,
     );
   },

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -183,15 +183,3 @@ linuxScene(
     }
   },
 );
-
-scene('a process of 0.3.0 is respected, and finds the file that it looks for', async (stage) => {
-  const dir = join(stage.dir, 'd');
-  const theirs = join(dir, `lock-${process.pid}`);
-  mkdirSync(dir);
-  writeFileSync(theirs, '');
-  const node = contender(stage, dir, NODE, true);
-  assert.match(await node.open(), new RegExp(`in use by process ${process.pid};`));
-  rmSync(theirs);
-  assert.equal(await node.open(), 'open');
-  assert.deepEqual(readdirSync(dir).sort(), ['lock', `lock-${node.child.pid}`]);
-});

@@ -11,7 +11,7 @@ import { partsOf } from '../host/paths.js';
 import { directoryOf, namesIn } from './files.js';
 import { TAKEN } from './opfs.js';
 import { wasmModule } from './parts.js';
-import { ALL, acquire, frozenError, namesOf, openChannel } from './sharing/protocol.js';
+import { ALL, acquire, frozenError, nameOf, openChannel } from './sharing/protocol.js';
 import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
 import { StandbyThread, Thread } from './threads.js';
 
@@ -156,7 +156,7 @@ export async function withoutClients(dir, work) {
   const channel = openChannel(thisBrowser(), dir, () => {});
   channel.post({ from: ALL, to: ALL, notice: 'released' });
   channel.close();
-  await whileLocked(dir, namesOf(dir), work);
+  await whileLocked(dir, nameOf(dir), work);
 }
 
 /**
@@ -229,11 +229,11 @@ async function watchMarker(dir) {
 }
 
 /** Keeps others from creating or deleting a directory. @template T @param {string} dir @param {() => Promise<T>} work */
-export const whileSettingUp = (dir, work) => whileLocked(dir, [`setup-${namesOf(dir)[0]}`], work);
+export const whileSettingUp = (dir, work) => whileLocked(dir, `setup-${nameOf(dir)}`, work);
 
-/** @template T @param {string} dir @param {string[]} locks @param {() => Promise<T>} work */
-async function whileLocked(dir, locks, work) {
-  const release = await acquire(navigator.locks, locks, {
+/** @template T @param {string} dir @param {string} lock @param {() => Promise<T>} work */
+async function whileLocked(dir, lock, work) {
+  const release = await acquire(navigator.locks, lock, {
     signal: AbortSignal.timeout(PATIENCE_MS),
   });
   if (!release) throw frozenError(dir, true);

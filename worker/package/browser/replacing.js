@@ -5,11 +5,11 @@
 import { removeIn, withoutClients } from './directory.js';
 import { directoryOf, namesIn } from './files.js';
 import { patiently } from './opfs.js';
-import { acquire, namesOf } from './sharing/protocol.js';
+import { acquire, nameOf } from './sharing/protocol.js';
 
 /** @type {import('../host/replace.js').Steps} */
 export const replacing = {
-  tryLock: (staging) => acquire(navigator.locks, [namesOf(staging)[0]], { ifAvailable: true }),
+  tryLock: (staging) => acquire(navigator.locks, nameOf(staging), { ifAvailable: true }),
 
   async whileAlone(dir, _, work) {
     const { move } = /** @type {any} */ (FileSystemFileHandle.prototype);

@@ -29,7 +29,7 @@ import { REAL_TIME } from './time.js';
  * @property {(outcome: unknown) => void} resolve
  *
  * @typedef {import('./way.js').Heard & { path: string, body: string, isCreated?: boolean }} Stream
- * @typedef {{ session: string, now: number, endsAt: number, user?: string, pieces?: boolean, upload?: { id: number, offset: number }, receiptMs?: number, rate?: number }} Greeting
+ * @typedef {{ session: string, now: number, endsAt: number, user: string, pieces: boolean, upload?: { id: number, offset: number }, receiptMs: number, rate?: number }} Greeting
  */
 
 const [WATCH, KEEP_ALIVE] = ['/v3/watch', '/v3/lease/keepalive'];
@@ -270,7 +270,7 @@ export class Channel {
   }
 
   /** Yields the unsent requests for which the window has room. @param {Greeting & { lead: number }} greeting */
-  *#takeRequests({ lead, rate = Infinity, receiptMs = DEADLINE_MS }) {
+  *#takeRequests({ lead, rate = Infinity, receiptMs }) {
     let [bytes, writes] = [0, 0];
     const count = (/** @type {Call} */ { body, persists }) => {
       bytes += body.length;
@@ -329,7 +329,7 @@ export class Channel {
     const isPiece = typeof message === 'string';
     if (isPiece || message.length === 0)
       [this.#progressAt, this.#busyAt] = [instant(), REAL_TIME.now()];
-    const isAwaited = greeting.pieces !== undefined && (isPiece || this.#calls.size > 0);
+    const isAwaited = isPiece || this.#calls.size > 0;
     if (isAwaited && REAL_TIME.now() - this.#saidAt > BUSY_MS) this.#say(RECEIVING);
     if (isPiece) {
       const whole = greeting.assembly.add(message);
@@ -364,11 +364,14 @@ export class Channel {
 
   /** @param {Greeting} greeting */
   #greet(greeting) {
-    const { session, user, upload, now, receiptMs = DEADLINE_MS } = greeting;
-    // The name of a session has a hash of the caller's scope and claims, and then the store's history.
-    const hasSameRights = session.split(' ')[0] === (this.#session ?? session).split(' ')[0];
-    if (user && this.#user ? user !== this.#user : !hasSameRights)
-      return this.#onOtherUser(undefined);
+    const { session, user, upload, now, receiptMs } = greeting;
+    if (!receiptMs) {
+      const text = 'kvorum: this store runs a release before 0.5.0: redeploy its Worker';
+      const error = new EtcdError(Code.FailedPrecondition, text);
+      for (const call of this.#calls.values()) this.#fail(call, error);
+      return this.#retry(error);
+    }
+    if (user !== (this.#user ?? user)) return this.#onOtherUser(undefined);
     this.#user = user;
     // The store has not got the end of this request, nor anything after it.
     const isCutOff = upload && session === this.#session && !this.#calls.get(upload.id)?.isCopy;
@@ -381,8 +384,7 @@ export class Channel {
     for (const call of [...this.#calls.values()].filter(mayBeApplied)) {
       if (session !== this.#session)
         this.#fail(call, unavailable("the store's history or the caller's rights have changed"));
-      // A store that is back at an earlier release keeps its receipts for a shorter time.
-      else if (now >= Number(call.until) || receiptMs < call.patienceMs)
+      else if (now >= Number(call.until))
         this.#fail(call, unavailable('the store may no longer have a receipt'));
     }
     this.#session = session;

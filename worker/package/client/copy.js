@@ -12,7 +12,7 @@ import { isRoutine } from './retries.js';
  * @property {{ code: number, message: string }} [end] the error of all calls, if the member will not return by itself
  */
 
-/** The path of the stream of a guest's `Contact`. Release 0.4.0 sends only whether it is connected. */
+/** The path of the stream of a guest's `Contact`. */
 export const CONTACT = 'contact';
 /** How the errors begin for calls that a guest has not sent. */
 export const OFFLINE = 'kvorum: this member does not reach its cluster';
@@ -46,8 +46,6 @@ export function watchContact(way, time, signal, tell) {
     if (next.state !== 'connecting' && next.state !== 'catching-up') endMove();
     tell(moveTimer ? { state: 'connected' } : contact, contact);
   };
-  const hear = (/** @type {Contact | boolean} */ heard) =>
-    change(typeof heard === 'object' ? heard : { state: heard ? 'connected' : 'offline' });
   const lost = (/** @type {any} */ error) => {
     const { code, message } = error;
     if (FINAL.includes(code))
@@ -65,7 +63,8 @@ export function watchContact(way, time, signal, tell) {
     return time.setPause(open, hasMoved ? 0 : REOPEN_MS).unref?.();
   };
   function open() {
-    if (!signal?.aborted) stream = way.stream(CONTACT, { hasStates: true }, { hear, lost });
+    // A tab of 0.5.0 sends the states only on this request.
+    if (!signal?.aborted) stream = way.stream(CONTACT, { hasStates: true }, { hear: change, lost });
   }
   signal?.addEventListener('abort', () => {
     endMove();

@@ -12,9 +12,9 @@
 // its clock. Up to then, a call without an answer is sent again after a break. The client needs no
 // answers below the id `acked`. A request that is `paced` waits for the token's `rate`.
 //
-// Each side says whether it takes pieces.js, and the store confirms a piece with an empty list.
+// Both sides send pieces.js, but the store says whether it takes them, and confirms each with an empty list.
 // `upload` is the part of a message that it has from the last socket. `receiptMs` is how far ahead
-// `until` may be, and `user` is a hash of identity.js. Release 0.3.0 lacks the greeting's second line.
+// `until` may be, and `user` is a hash of identity.js.
 
 export const CHANNEL = '/v3/kvorum/socket';
 /** The call that ends a presence at once. */

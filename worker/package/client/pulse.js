@@ -10,8 +10,7 @@
 
 import { REAL_TIME } from './time.js';
 
-// Both have the form of a store's markers. Clients of earlier releases send a marker back without
-// reading it, and a store ignores one that it does not wait for.
+// Both have the form of a store's markers. A store ignores one that it does not wait for.
 export const PING = '{"acknowledge":"ping"}';
 export const ALIVE = '{"acknowledge":"alive"}';
 export const HEARTBEAT = 'Kvorum-Heartbeat';

@@ -161,8 +161,7 @@ export class Guest {
   /** @type {Way['stream']} */
   stream(path, request, heard, token) {
     const phase = this.#phase;
-    const isOfContact = path === CONTACT && request && typeof request === 'object';
-    if (isOfContact && !this.#closed.signal.aborted) return this.#streamContact(request, heard);
+    if (path === CONTACT && !this.#closed.signal.aborted) return this.#streamContact(heard);
     if (phase.name === 'serving') return phase.cluster.stream(path, request, heard, token);
     heard.lost(phase.error);
     const ended = { say() {}, pause() {}, end() {} };
@@ -230,10 +229,10 @@ export class Guest {
     signal?.throwIfAborted();
   }
 
-  /** @param {{ hasStates?: boolean }} request @param {import('../client/way.js').Heard} heard */
-  #streamContact({ hasStates }, { hear, lost }) {
+  /** @param {import('../client/way.js').Heard} heard */
+  #streamContact({ hear, lost }) {
     const tell = (/** @type {import('../client/copy.js').Contact | undefined} */ contact) =>
-      contact ? hear(hasStates ? contact : contact.state === 'connected') : lost(closedError());
+      contact ? hear(contact) : lost(closedError());
     this.#listeners.add(tell);
     tell(this.#contact());
     return { end: () => this.#listeners.delete(tell) };

@@ -3,7 +3,8 @@
 //   lock       a file that the owner has locked, as `kvorum server` does. It is never removed.
 //   lock/      instead, if the owner cannot lock files: a folder of claims (`claims.js`). Since it has
 //              the same name, the two kinds of owners exclude each other.
-//   lock-PID   all that releases up to 0.3.0 write and look at. Theirs is empty, and ours has a byte.
+//   lock-PID   names the owner, for messages, and has a byte. An empty one is that of a release up to
+//              0.3.0, which takes no other lock: while its process lives, the directory is refused.
 
 import {
   closeSync,
@@ -120,7 +121,9 @@ function excludeOldReleases(dir) {
     if (path === ours) continue;
     if (isOld && !hasEnded(pid)) {
       rmSync(ours, { force: true });
-      throw inUseError(`${dir} is in use by process ${pid}; if that is no member, remove ${path}`);
+      throw inUseError(
+        `${dir} is in use by process ${pid}, with a release before 0.5.0: stop it. If that is no member, remove ${path}`,
+      );
     }
     rmSync(path, { force: true });
   }

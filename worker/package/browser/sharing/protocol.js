@@ -8,9 +8,6 @@
 //                                               owner ── failed ──► all, if the members do not start
 //
 // A request is sent only after an ack. So one that meets a frozen or closed tab had no effect.
-//
-// Earlier releases send no `version`. They know only knock, ack, request, end, answer and runs, and
-// take each message without `to` for a request.
 
 /// <reference lib="dom" />
 
@@ -56,17 +53,19 @@ export const ALL = '*';
 /** The `id` of a knock and of its ack. Requests count from 1. */
 export const KNOCK = 0;
 export const CLOSED = 'this client is closed';
-const VERSION = 3;
-/** The first version whose owners pause streams. */
-export const PAUSES = 3;
+/** Tabs with a lower version, or none, run a release before 0.5.0 and are refused. */
+export const VERSION = 3;
 
-/**
- * The names of a directory's locks and channels. The first is the same for all spellings of the
- * path. Earlier releases use the path as it was written.
- *
- * @param {string} dir
- */
-export const namesOf = (dir) => [...new Set([`kvorum:${partsOf(dir).join('/')}`, `kvorum:${dir}`])];
+/** The name of a directory's lock and channel, for all spellings of its path. @param {string} dir */
+export const nameOf = (dir) => `kvorum:${partsOf(dir).join('/')}`;
+
+/** @param {'this' | 'another'} tab @param {string} dir */
+export const outdatedError = (tab, dir) =>
+  new EtcdError(
+    Code.FailedPrecondition,
+    `kvorum: ${tab} tab runs a release before 0.5.0, and cannot share the directory ${dir}: reload it`,
+    { unsent: true },
+  );
 
 /** @param {string} dir @param {boolean} unsent */
 export const frozenError = (dir, unsent) =>
@@ -86,23 +85,21 @@ export const lostError = (dir) =>
   );
 
 /**
- * Takes locks in order. Returns the function that releases them, or nothing if one is not available
- * or the wait is aborted.
+ * Takes a lock. Returns the function that releases it, or nothing if the lock is not available or the
+ * wait is aborted.
  *
  * @param {LockManager} locks
- * @param {string[]} names
+ * @param {string} name
  * @param {LockOptions} options
  * @returns {Promise<(() => Promise<unknown>) | undefined>}
  */
-export function acquire(locks, [name, ...others], options) {
-  if (name === undefined) return Promise.resolve(async () => {});
+export function acquire(locks, name, options) {
   return new Promise((resolve, reject) => {
     const held = locks.request(name, options, async (lock) => {
-      const releaseOthers = lock && (await acquire(locks, others, options));
-      if (!releaseOthers) return;
+      if (!lock) return;
       await new Promise((release) =>
         resolve(() => {
-          release(releaseOthers());
+          release(undefined);
           return ended;
         }),
       );
@@ -116,35 +113,24 @@ export function acquire(locks, [name, ...others], options) {
 }
 
 /**
- * Opens the channels of a directory.
+ * Opens the channel of a directory.
  *
  * @param {Browser} browser
  * @param {string} dir
  * @param {(message: Message) => void} receive
  */
 export function openChannel(browser, dir, receive) {
-  const [main, alias] = namesOf(dir).map((name) => browser.channel(name));
-  let [isOpen, isAliasUsed] = [true, false];
-  main.onmessage = ({ data }) => receive(data);
-  if (alias) {
-    alias.onmessage = ({ data }) => {
-      if (data.version) return;
-      isAliasUsed = true;
-      receive(data);
-    };
-  }
+  const channel = browser.channel(nameOf(dir));
+  let isOpen = true;
+  channel.onmessage = ({ data }) => receive(data);
   return {
     /** @param {Message} message */
     post(message) {
-      if (!isOpen) return;
-      const versioned = { ...message, version: VERSION };
-      main.postMessage(versioned);
-      if (isAliasUsed || message.knock || message.runs) alias?.postMessage(versioned);
+      if (isOpen) channel.postMessage({ ...message, version: VERSION });
     },
     close() {
       isOpen = false;
-      main.close();
-      alias?.close();
+      channel.close();
     },
   };
 }

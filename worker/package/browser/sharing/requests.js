@@ -13,7 +13,7 @@ import { KNOCK } from './protocol.js';
  * @typedef {import('./protocol.js').Message} Message
  * @typedef {import('../../client/way.js').Heard} Heard
  * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'stream'>} Body
- * @typedef {{ term: string, canPause: boolean, send(message: Omit<Message, 'from'>): void }} Owner
+ * @typedef {{ term: string, send(message: Omit<Message, 'from'>): void }} Owner
  * @typedef {{ body: Body, heard: Heard, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
  */
 
@@ -51,10 +51,10 @@ export class Requests {
     owner?.send({ id, end: true });
   }
 
-  /** Returns false if the stream's owner cannot pause it. @param {number} id @param {boolean} isPaused */
+  /** Returns false if the stream has no owner. @param {number} id @param {boolean} isPaused */
   pause(id, isPaused) {
     const owner = this.#all.get(id)?.owner;
-    if (!owner?.canPause) return false;
+    if (!owner) return false;
     owner.send({ id, isPaused });
     return true;
   }
@@ -78,7 +78,7 @@ export class Requests {
   receive({ from, id = KNOCK, code, answer }) {
     const request = this.#all.get(id);
     if (request?.owner?.term !== from) return;
-    // An owner of an earlier release refuses requests in this way while it closes.
+    // A guest that closes gives back the calls that it has not sent in this way.
     if (code === Code.Aborted && kindOfText(answer) === 'Closed')
       return this.#requeue((one) => one === request);
     request.isAnswered = true;

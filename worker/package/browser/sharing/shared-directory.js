@@ -16,12 +16,13 @@ import {
   ALL,
   CLOSED,
   KNOCK,
-  PAUSES,
+  VERSION,
   acquire,
   frozenError,
   lostError,
-  namesOf,
+  nameOf,
   openChannel,
+  outdatedError,
 } from './protocol.js';
 import { Requests } from './requests.js';
 import { StorageCheck } from './storage-check.js';
@@ -128,7 +129,7 @@ export class SharedDirectory {
     browser.locks.request(this.#id, {}, () => this.#finished).catch(() => {});
   }
 
-  // Another tab may run an earlier release.
+  // Protobuf lies in a shared buffer, which a channel would copy whole.
   get capabilities() {
     return { takesProtobuf: this.state === 'owning' };
   }
@@ -183,7 +184,6 @@ export class SharedDirectory {
     const term = /** @type {Term} */ (this.#term);
     this.#requests.sendQueued({
       term: term.id,
-      canPause: true,
       send: (fields) => term.receive({ from: this.#id, ...fields }),
     });
   }
@@ -213,7 +213,7 @@ export class SharedDirectory {
     const options = this.#browser.isVisible() ? { signal } : { ifAvailable: true };
     let release;
     try {
-      release = await acquire(this.#browser.locks, namesOf(this.#directory.path), options);
+      release = await acquire(this.#browser.locks, nameOf(this.#directory.path), options);
       if (release && !this.#endError) await this.#own();
     } catch (error) {
       await this.#failStart(/** @type {Error} */ (error));
@@ -335,13 +335,15 @@ export class SharedDirectory {
 
   /** @param {Message} message */
   #receive(message) {
-    const { from, to, id, notice } = message;
-    if (message.runs) {
+    const { from, to, id, notice, version = 0 } = message;
+    if (version < VERSION) {
+      this.#refuse(message);
+    } else if (message.runs) {
       this.#meetOwner(message);
     } else if (message.knock) {
       this.#answerKnock(message);
-    } else if (to === undefined ? !message.version : to === this.#term?.id) {
-      this.#term?.receive(message);
+    } else if (this.#term && to === this.#term.id) {
+      this.#term.receive(message);
     } else if (notice === 'stopped') {
       this.#requests.stopped(from);
     } else if (notice === 'failed') {
@@ -360,6 +362,20 @@ export class SharedDirectory {
     }
   }
 
+  /** Handles a message of a tab that is too old. @param {Message} message */
+  #refuse({ from, to, id, knock, path }) {
+    const dir = this.#directory.path;
+    if (to === this.#id && id === KNOCK) {
+      // Streams wait for the next owner.
+      const error = outdatedError('another', dir);
+      this.#requests.fail(({ owner, body }) => !owner && !body.stream && error);
+    } else if (this.#term && (knock || path)) {
+      // Only a request can fail, and it is sent only after an ack.
+      const { code, message: answer } = outdatedError('this', dir);
+      this.#channel.post({ from: this.#term.id, to: from, id, ...(path && { code, answer }) });
+    }
+  }
+
   /** @param {Message} knock */
   #answerKnock(knock) {
     if (this.state === 'following' || this.#browser.isFrozen()) return;
@@ -370,7 +386,7 @@ export class SharedDirectory {
   }
 
   /** Handles an ack, or the announcement of a term. @param {Message} message */
-  async #meetOwner({ from: term, version, runs }) {
+  async #meetOwner({ from: term, runs }) {
     if (this.#term) return;
     if (this.#hasFailed) this.#pausedUntil = this.#ticks + PAUSE_TICKS;
     if (runs || term !== this.#checkedTerm) {
@@ -379,12 +395,10 @@ export class SharedDirectory {
       this.#checkedTerm = term;
       return this.#knock();
     }
-    const to = version ? term : undefined;
     this.#requests.failOtherTerms(term);
     this.#requests.sendQueued({
       term,
-      canPause: (version ?? 0) >= PAUSES,
-      send: (fields) => this.#channel.post({ from: this.#id, to, ...fields }),
+      send: (fields) => this.#channel.post({ from: this.#id, to: term, ...fields }),
     });
   }
 }

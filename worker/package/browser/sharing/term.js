@@ -124,7 +124,7 @@ export class Term {
     const session = { requests: new Map() };
     this.#sessions.set(client, session);
     const beginProbes = () => (session.unansweredProbes = 0);
-    acquire(this.#parts.locks, [client], { signal: this.#over.signal })
+    acquire(this.#parts.locks, client, { signal: this.#over.signal })
       .then((release) => release?.().then(beginProbes))
       .catch(beginProbes);
     return session;

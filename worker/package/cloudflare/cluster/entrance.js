@@ -20,7 +20,6 @@ import { ANSWERS_PINGS, PING, PONG, SILENCE_MS } from './peer-socket.js';
  * @property {string} address
  * @property {boolean} wantsKeepalive
  * @property {'never' | 'active' | 'resting'} rest see crates/kvorum/src/transport/rest.rs
- * @property {boolean} sendsPings whether it is an object that does so
  * @property {number} checks since the last message, or a stranger's arrival
  * @property {number} bytes that a stranger has sent
  * @property {Uint8Array} [ticket]
@@ -43,10 +42,10 @@ const QUEUED_BYTES = 24 * 1024 * 1024;
 const COUNT_EVERY_BYTES = 1024 * 1024;
 
 /** The checks for which a connection may be silent. @param {Connection} connection */
-function patienceOf({ kind, sendsPings, rest }) {
+function patienceOf({ kind, rest }) {
   if (rest === 'resting') return REST_CHECKS + PATIENCE_CHECKS;
   if (kind === 'guest' || kind === 'stranger') return PATIENCE_CHECKS;
-  return sendsPings ? SILENCE_MS / CHECK_MS : Infinity;
+  return kind === 'object' ? SILENCE_MS / CHECK_MS : Infinity;
 }
 
 /** The text that is due at a check, if any. @param {Connection} connection */
@@ -98,14 +97,12 @@ export class Entrance {
     const wantsKeepalive = rests || searchParams.has('keepalive');
     socket.binaryType = 'arraybuffer';
     socket.accept();
-    const sendsPings = kind === 'object' && headers.has(ANSWERS_PINGS);
     this.#connections.set(conn, {
       socket,
       kind,
       address,
       wantsKeepalive,
       rest: rests ? 'active' : 'never',
-      sendsPings,
       checks: 0,
       bytes: 0,
     });
@@ -118,7 +115,7 @@ export class Entrance {
     const response = { status: 101, webSocket: theirs };
     return new Response(
       null,
-      sendsPings ? { ...response, headers: { [ANSWERS_PINGS]: '1' } } : response,
+      kind === 'object' ? { ...response, headers: { [ANSWERS_PINGS]: '1' } } : response,
     );
   }
 
@@ -126,7 +123,7 @@ export class Entrance {
   #receive(conn, data) {
     const connection = this.#connections.get(conn);
     if (!connection) return;
-    if (connection.sendsPings && data === PING) {
+    if (connection.kind === 'object' && data === PING) {
       connection.checks = 0;
       return this.#send(conn, PONG);
     }

@@ -9,7 +9,7 @@ import { ask, stubOf } from './links.js';
 import { withoutRemoved } from './removal.js';
 import { invitationRefusal, objects } from './variables.js';
 
-/** The path of a socket without `TOKEN`. An object of an earlier release has no relay there. */
+/** The path of a socket without `TOKEN`. */
 export const GUEST_PATH = '/guest';
 /** With this header, only the leader takes the socket. Its guests cost the fewest messages. */
 export const LEADER_ONLY = 'Kvorum-Leader-Only';

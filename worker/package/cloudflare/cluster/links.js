@@ -48,7 +48,7 @@ export class Links {
   accept({ headers }) {
     if (!headers.has('Upgrade')) return new Response();
     const [theirs, ours] = Object.values(new WebSocketPair());
-    this.#add(headers.get('Kvorum-Peer'), new PeerSocket(ours, headers));
+    this.#add(headers.get('Kvorum-Peer'), new PeerSocket(ours));
     return new Response(null, { status: 101, webSocket: theirs, headers: { [ANSWERS_PINGS]: '1' } });
   }
 
@@ -62,7 +62,7 @@ export class Links {
       if (path === ATTACH_PATH || (!meetElsewhere(this.#env) && opens)) headers.Upgrade = 'websocket';
       const response = await dial((signal) => ask(this.#env, peer, `https://member${path}`, { headers, signal }));
       if (response.webSocket) {
-        this.#add(peer, new PeerSocket(response.webSocket, response.headers), path);
+        this.#add(peer, new PeerSocket(response.webSocket), path);
         return;
       }
       await response.body?.cancel();

@@ -3,7 +3,7 @@
 
 /// <reference path="../platform.d.ts" />
 
-/** The header of a request for a socket, and of its response, whose sender answers pings. 0.4.0 does not. */
+/** The header of a request for a socket, and of its response. An object of 0.5.0 sends no pings without it. */
 export const ANSWERS_PINGS = 'Kvorum-Answers-Pings';
 export const [PING, PONG] = ['ping', 'pong'];
 
@@ -33,15 +33,15 @@ export class PeerSocket extends EventTarget {
   /** @type {ReturnType<typeof setInterval> | undefined} */
   #timer;
 
-  /** @param {WebSocket} socket @param {Headers} headers those of the other side */
-  constructor(socket, headers) {
+  /** @param {WebSocket} socket */
+  constructor(socket) {
     super();
     this.#socket = socket;
     socket.binaryType = 'arraybuffer';
     socket.accept();
     socket.addEventListener('message', ({ data }) => this.#receive(data));
     for (const end of ['close', 'error']) socket.addEventListener(end, () => this.close());
-    if (headers.has(ANSWERS_PINGS)) this.#timer = setInterval(() => this.#check(), CHECK_MS);
+    this.#timer = setInterval(() => this.#check(), CHECK_MS);
   }
 
   get bufferedAmount() {

@@ -7,7 +7,7 @@ import { kindOfText } from '../../client/error-kinds.js';
 import { Code } from '../../client/error.js';
 import { errorResponse } from '../../http/json.js';
 
-/** The header of its responses. Their status stays 503, after which a Worker of 0.4.0 asks another object. */
+/** The header of its responses. */
 const REMOVED_HEADER = 'Kvorum-Removed';
 
 /** @param {string} reason that of a member that has halted */

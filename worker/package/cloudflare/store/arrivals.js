@@ -42,6 +42,10 @@ const OVERTAKEN = {
   code: Code.Unavailable,
   text: 'kvorum: this write has reached the store after a later one of its client; nothing was written',
 };
+const OUTDATED = {
+  code: Code.FailedPrecondition,
+  text: 'kvorum: this Worker runs a release before 0.5.0: redeploy it; nothing was written',
+};
 
 export class Arrivals {
   #time;
@@ -61,7 +65,9 @@ export class Arrivals {
    * @param {{ hasStream?: boolean }} options
    * @returns {Promise<Answer>}
    */
-  admit({ client, number, after = 0 }, begin, { hasStream = false } = {}) {
+  admit(place, begin, { hasStream = false } = {}) {
+    if (place?.number === undefined) return Promise.resolve(OUTDATED);
+    const { client, number, after = 0 } = place;
     return new Promise((respond) =>
       this.#use(client).add({ number, after, hasStream, waitedMs: 0, begin, respond }),
     );

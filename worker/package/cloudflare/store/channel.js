@@ -238,9 +238,16 @@ export class Channel {
   /** @param {Request} request @param {import('./receipts.js').Session} session */
   async #serve(request, session) {
     const { id, path, body, cancel } = request;
+    if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
+    // After an error in place of the greeting, such a client would go on by HTTP without a word.
+    if (!this.#connection.takesPieces) {
+      throw new EtcdError(
+        Code.FailedPrecondition,
+        'kvorum: this client runs a release before 0.5.0: reload the page, or update the package',
+      );
+    }
     const { caller } = this.#connection;
     const running = this.#running;
-    if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
     this.#cancel(id);
     if (path === WATCH || path === PRESENT) {
       const admitted = await this.#paced(request, () => running.admit(caller, path, body));

@@ -53,7 +53,7 @@ export async function servePage(request, stores, options) {
       });
     }
     const name = url.pathname.slice(base.length);
-    if (`/${name}` !== RELAY) return await file(assets, new URL(FILES + name, url), base);
+    if (`/${name}` !== RELAY) return await file(assets, new URL(FILES + name, url));
     checkOrigin(request);
     return await new Remote(stores, caller, options).fetch(url.origin + RELAY, {
       Upgrade: request.headers.get('Upgrade') ?? '',
@@ -71,24 +71,18 @@ const redirect = (path, headers) =>
 /**
  * @param {import('../index.js').PageOptions['assets']} assets
  * @param {URL} url
- * @param {string} base
  */
-async function file(assets, url, base) {
+async function file(assets, url) {
   const response = await assets.fetch(new Request(url));
   if (url.pathname === `${FILES}build.json` && response.ok)
     return Response.json({ ...(await response.json()), members: false, edge: '*' });
   if (url.pathname !== FILES) return response;
   const html = await response.text();
   if (!html.includes('kvorum-build')) throw new EtcdError(Code.NotFound, NO_FILES);
-  // The web UI of 0.3.0 and earlier adds `/relay` to this path.
-  const based = html.replace(
-    '</head>',
-    () => `<meta name="kvorum-base" content="${base.slice(0, -1)}"></head>`,
-  );
   const headers = {
     'Content-Type': 'text/html; charset=utf-8',
     'Cache-Control': 'no-store',
     'X-Frame-Options': 'SAMEORIGIN',
   };
-  return new Response(based, { headers });
+  return new Response(html, { headers });
 }

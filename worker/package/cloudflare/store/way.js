@@ -11,7 +11,7 @@ import { resultOf, tooLarge, waits } from './calls.js';
 
 /** @implements {Way} */
 export class StoreWay {
-  /** @type {Way['capabilities']} An object of an earlier release reads only the JSON. */
+  /** @type {Way['capabilities']} An object of 0.5.0 reads only the JSON. */
   capabilities = { isStore: true, order: 'lanes', takesProtobuf: 'offers' };
   #remote;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
