@@ -79,7 +79,7 @@ for (const [host, start] of Object.entries(hosts)) {
     assert.equal((await times(50, hit)).filter((status) => status === 200).length, 20);
     await store.decrement('ann');
     const other = rateLimitStore(etcd);
-    other.init({ windowMs: CENTURY_MS });
+    other.init({ windowMs: CENTURY_MS, limit: 20 });
     await other.decrement('ann');
     assert.deepEqual(await store.get('ann'), { totalHits: 49, resetTime: new Date(CENTURY_MS) });
     await limiter.resetKey('ann');

@@ -64,7 +64,7 @@ scene('getKeys, clear and resetAll take any number of keys', async (stage) => {
   assert.deepEqual([keys.length, new Set(keys).size], [MANY, MANY]);
   await storage.clear();
 
-  await fill(etcd, `rate/${CENTURY_MS}/0/`);
+  await fill(etcd, `rate/${CENTURY_MS}/any/0/`);
   const limiter = rateLimitStore(etcd);
   limiter.init({ windowMs: CENTURY_MS });
   await limiter.resetAll();
@@ -144,23 +144,24 @@ scene('each adapter spreads its keys over several stores', async (stage) => {
   assert.throws(() => driver(spread[0]), /With the option stores/);
 });
 
-scene('limiters that share counters by mistake get one warning', async (stage) => {
+scene('limiters share counters only with the same limit, or the same prefix', async (stage) => {
   const { stores, rateLimitStore } = await start(stage);
   const etcd = await stores.connect('a');
-  const [{ warn }, warnings] = [console, []];
-  console.warn = (text) => warnings.push(text);
-  stage.ends({ end: () => Object.assign(console, { warn }) });
   const limiter = (limit, options) => {
     const store = rateLimitStore(etcd, options);
     store.init({ windowMs: CENTURY_MS, limit });
     return store;
   };
-  await limiter(100).increment('ann');
-  limiter(100);
-  assert.equal((await limiter(3, { prefix: 'login/' }).increment('ann')).totalHits, 1);
-  assert.deepEqual(warnings, []);
-  assert.equal((await limiter(3).increment('ann')).totalHits, 2);
-  limiter(3);
-  assert.match(warnings.join('\n'), /^kvorum: two rate limiters, of 100 and 3 hits.*$/);
-  assert.equal((await etcd.get(`rate/${CENTURY_MS}/0/ann`)).kvs[0].value, '2');
+  const hit = async (...args) => (await limiter(...args).increment('ann')).totalHits;
+  const limits = [100, 10, () => 100, () => 10];
+  for (const count of [1, 2]) for (const limit of limits) assert.equal(await hit(limit), count);
+  assert.equal(new Set(limits.map((limit) => limiter(limit).prefix)).size, limits.length);
+  await limiter(10).resetAll();
+  assert.deepEqual([await hit(10), await hit(100)], [1, 3]);
+  for (const count of [1, 2]) assert.equal(await hit(count, { prefix: 'login/' }), count);
+  assert.equal((await etcd.get(`login/${CENTURY_MS}/0/ann`)).kvs[0].value, '2');
+
+  const shared = limiter(100);
+  assert.throws(() => shared.init({ windowMs: CENTURY_MS, limit: 3 }), /of its own/);
+  await assert.rejects(shared.increment('ann'), /of its own/);
 });

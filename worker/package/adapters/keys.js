@@ -49,7 +49,7 @@ export class Keys {
 
   /** The namespace that has a key. @param {string} key */
   of(key) {
-    return this.#store(this.#count === 1 ? 0 : Math.floor(placeOf(key) * this.#count)).keys;
+    return this.#store(this.#count === 1 ? 0 : Math.floor(placeOf(String(key)) * this.#count)).keys;
   }
 
   /** The namespaces of all stores. */
@@ -147,7 +147,7 @@ function checkStores(adapter, etcd, stores) {
  *
  * @param {string} key
  */
-function placeOf(key) {
+export function placeOf(key) {
   let hash = 0x811c9dc5;
   for (const byte of toBytes(key)) hash = Math.imul(hash ^ byte, 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

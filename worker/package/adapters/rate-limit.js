@@ -1,36 +1,17 @@
 // `kvorum/rate-limit`: a store for hono-rate-limiter and express-rate-limit.
 //
 // Windows begin at multiples of their length, and each has its own counters: PREFIX LENGTH/NUMBER/KEY.
-// So a hit is one increment, and knows when its window ends without asking.
+// So a hit is one increment, and knows when its window ends without asking. Without the option `prefix`,
+// the limit follows the length, so that page views do not use up logins.
 
 import { shown } from '../client/options.js';
-import { Keys } from './keys.js';
+import { Keys, placeOf } from './keys.js';
 
 const PREFIX = 'rate/';
 /** How far the clocks of two callers may differ before a counter expires within its window. */
 const SKEW_SECONDS = 2;
-
-/** @type {Map<number, number>} The limit of the first limiter without a prefix, for each `windowMs`. */
-const limits = new Map();
-let hasWarned = false;
-
-/**
- * Warns once of two limiters that probably share their counters by mistake. A Worker makes a limiter
- * anew for each request, so only their limits tell two of them apart.
- *
- * @param {{ windowMs: number, limit?: unknown }} limiter
- */
-function warnOfSharing({ windowMs, limit }) {
-  if (hasWarned || typeof limit !== 'number') return;
-  const first = limits.get(windowMs) ?? limit;
-  limits.set(windowMs, first);
-  if (first === limit) return;
-  hasWarned = true;
-  console.warn(
-    `kvorum: two rate limiters, of ${first} and ${limit} hits in ${windowMs} ms, have no prefix, and ` +
-      'share their counters if they use one store. Give each rateLimitStore the option prefix',
-  );
-}
+const NO_LIMITER = 'a rateLimitStore works once a rate limiter has got it';
+const SHARED = 'give each rate limiter a rateLimitStore of its own';
 
 /**
  * @param {import('./keys.js').Clients} etcd
@@ -39,30 +20,40 @@ function warnOfSharing({ windowMs, limit }) {
  */
 export function rateLimitStore(etcd, options = {}) {
   const keys = new Keys('rateLimitStore', etcd, options, PREFIX);
-  let windowMs = 0;
+  /** @type {{ windowMs: number, folder: string } | { refusal: string }} */
+  let state = { refusal: NO_LIMITER };
   /** The end of the window of this store's last hit. */
   let hitUntil = 0;
 
+  function settings() {
+    if ('refusal' in state) throw new TypeError(state.refusal);
+    return state;
+  }
+
   /** The counter of a key in the present window. @param {string} key */
   function counterOf(key) {
-    if (!windowMs) throw new TypeError('a rateLimitStore works once a rate limiter has got it');
+    const { windowMs, folder } = settings();
     const now = Date.now();
     const number = Math.floor(now / windowMs);
     const end = (number + 1) * windowMs;
     const ttl = Math.ceil((end - now) / 1000) + SKEW_SECONDS;
-    return { name: `${windowMs}/${number}/${key}`, ttl, resetTime: new Date(end) };
+    return { name: `${folder}${number}/${key}`, ttl, resetTime: new Date(end) };
   }
 
   return {
     localKeys: false,
-    prefix: options.prefix ?? PREFIX,
-    init(limiter) {
-      if (!Number.isFinite(limiter.windowMs) || limiter.windowMs < 1)
-        throw new RangeError(`windowMs is at least 1, and not ${shown(limiter.windowMs)}`);
-      if (windowMs && windowMs !== limiter.windowMs)
-        throw new TypeError('give each rate limiter a rateLimitStore of its own');
-      ({ windowMs } = limiter);
-      if (options.prefix === undefined) warnOfSharing(limiter);
+    // express-rate-limit tells by this whether two limiters count a request twice.
+    get prefix() {
+      return (options.prefix ?? PREFIX) + ('folder' in state ? state.folder : '');
+    },
+    init(/** @type {{ windowMs: number, limit?: unknown }} */ { windowMs, limit }) {
+      if (!Number.isFinite(windowMs) || windowMs < 1)
+        throw new RangeError(`windowMs is at least 1, and not ${shown(windowMs)}`);
+      const folder = `${windowMs}/${options.prefix === undefined ? `${nameOf(limit)}/` : ''}`;
+      const isFree = 'folder' in state ? state.folder === folder : state.refusal === NO_LIMITER;
+      // express-rate-limit only logs an error of `init`, so the hits have to fail too.
+      state = isFree ? { windowMs, folder } : { refusal: SHARED };
+      settings();
     },
     async get(key) {
       const { name, resetTime } = counterOf(key);
@@ -85,7 +76,13 @@ export function rateLimitStore(etcd, options = {}) {
       await keys.of(key).delete(counterOf(key).name);
     },
     async resetAll() {
-      await keys.deleteAll(`${windowMs}/`);
+      await keys.deleteAll(settings().folder);
     },
   };
 }
+
+/** A store never sees what a function returns. Only its source is the same in all processes. @param {unknown} limit */
+const nameOf = (limit) =>
+  typeof limit === 'function'
+    ? `f${(placeOf(String(limit)) * 2 ** 32).toString(16)}`
+    : `${limit ?? 'any'}`;
