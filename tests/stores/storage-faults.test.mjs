@@ -62,6 +62,11 @@ const MAIN = `
       });
       await failed.catch(() => {});
     }
+    async writeInTransaction() {
+      const etcd = ownStore(this);
+      const refused = await this.ctx.storage.transaction(() => etcd.put('in', '')).catch((error) => error);
+      return [refused.kind, refused.notApplied, (await etcd.put('after', '')).revision];
+    }
     writeExclusively() {
       const write = () => ownStore(this).put('own', '', { ttl: 600 });
       return this.ctx.blockConcurrencyWhile(async () => (await write()).revision);
@@ -77,6 +82,11 @@ async function start(stage) {
   const worker = await readFile(new URL('store-worker.js', import.meta.url), 'utf8');
   return Stores.start(stage, { main: MAIN, files: { 'store-worker.js': worker } });
 }
+
+scene("ownStore writes nothing that the application's rollback could undo", async (stage) => {
+  const outcome = await (await start(stage)).act('object', 'a', 'writeInTransaction');
+  assert.deepEqual(outcome, ['FailedPrecondition', true, 2]);
+});
 
 scene('a store sets no alarm that would be lost, and renews one that is', async (stage) => {
   const stores = await start(stage);

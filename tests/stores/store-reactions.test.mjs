@@ -253,6 +253,34 @@ scene('a write to a store with reactions does not wait for keys that expire', as
   assert.ok((await etcd.get('k/', { prefix: true, countOnly: true, revision })).count > 0);
 });
 
+scene("the manual's lock lets only its holder write", async (stage) => {
+  const [, edit, allow] = /^(async function edit.*?)^```.*?^(allow.*?)^```/ms.exec(
+    await pageOf('edge-rules.md'),
+  );
+  const stores = await Stores.start(stage, {
+    main: `
+      import { Store as Base, readKey, serveApi } from 'kvorum/cloudflare';
+      export class Store extends Base {
+        options() { return { ${allow} }; }
+      }
+      export default {
+        fetch(request, env) {
+          const claims = { user: new URL(request.url).pathname.split('/')[1] };
+          return serveApi(request, env.STORES, { store: 'a', access: 'write', claims });
+        },
+      };`,
+  });
+  const take = new Function(`return ${edit}`)();
+  const [ann, bo] = ['ann', 'bo'].map((user) => stores.kvorum.connect(`${stores.url}/${user}`));
+  stage.others.unshift({ end: () => Promise.all([ann.close(), bo.close()]) });
+  const lease = await take(ann, 'card', 'ann');
+  assert.equal(await take(bo, 'card', 'bo'), undefined);
+  for (const key of ['card', 'editors/card']) await assert.rejects(bo.put(key, 'bo'), { code: 7 });
+  await ann.put('card', 'text');
+  await lease.revoke();
+  assert.ok(await take(bo, 'card', 'bo'));
+});
+
 scene("the manual's room and job queue work as printed", async (stage) => {
   const posted = [];
   const webhook = createServer(async (request, response) => {

@@ -46,7 +46,7 @@ import { Running } from './running.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isOwnSocket, isWaiting } from './sockets.js';
 import { SubclassAlarm } from './subclass-alarm.js';
-import { watchTransactions } from './transactions.js';
+import { IN_TRANSACTION, watchTransactions } from './transactions.js';
 import { backUp, transfer } from './transfers.js';
 import { Upkeep } from './upkeep.js';
 
@@ -160,7 +160,11 @@ export class Store extends DurableObject {
   kvorumCall(caller, path, body, more = {}) {
     return this.#onTime(caller, mayStartLease(path, body), () => {
       if (!('lane' in more)) return this.#call(caller, path, body, more.range);
-      const write = () => this.#lanes.run(more, () => this.#call(caller, path, body));
+      const isRefused = caller.isOwn && this.#isInTransaction();
+      const write = () =>
+        this.#lanes.run(more, async () =>
+          isRefused ? IN_TRANSACTION : this.#call(caller, path, body),
+        );
       return this.#arrivals.admit(more, write);
     });
   }

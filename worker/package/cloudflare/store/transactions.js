@@ -1,6 +1,14 @@
 // The application's own transactions on the object's storage. Their rollback undoes all that is saved
 // meanwhile, so the store must move no work into them.
 
+import { Code } from '../../client/error.js';
+
+/** The answer to a write of `ownStore` in such a transaction. */
+export const IN_TRANSACTION = {
+  code: Code.FailedPrecondition,
+  text: 'kvorum: ownStore cannot write inside ctx.storage.transaction, whose rollback would undo an acknowledged write: write before or after it',
+};
+
 /** Returns a function that says whether such a transaction is open. @param {any} storage */
 export function watchTransactions(storage) {
   const transaction = storage.transaction.bind(storage);
