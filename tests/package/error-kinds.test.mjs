@@ -1,11 +1,13 @@
 // Errors have a `kind`, whoever has raised them.
 
 import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
 import { kindOfText } from '../../worker/package/client/error-kinds.js';
 import { pageOf } from '../lib/manual.mjs';
+import { scene } from '../lib/scene.mjs';
 import { enableUsers, kvorum, project } from './installed.mjs';
 
 test('errors that share a code differ in their kind, which the manual lists', async (t) => {
@@ -47,4 +49,33 @@ test("a wrapped text keeps its kind, and a user's text gives none", () => {
     'PermissionDenied',
   );
   assert.equal(new kvorum.EtcdError(14, `the key ${text}`).kind, 'Unavailable');
+});
+
+test('no write is acknowledged once the directory is deleted, even if it is made again', async () => {
+  for (const [open, isMadeAgain] of [
+    [kvorum.openStore, false],
+    [kvorum.open, true],
+  ]) {
+    const dir = join(project.dir, crypto.randomUUID());
+    const etcd = await open({ dir });
+    await etcd.put('key', '');
+    await rm(dir, { recursive: true });
+    if (isMadeAgain) await (await open({ dir })).close();
+    await assert.rejects(etcd.put('key', ''), { kind: 'DirectoryLost' });
+    await assert.rejects(etcd.get('key'), { kind: 'DirectoryLost', code: kvorum.Code.DataLoss });
+    await etcd.close();
+  }
+});
+
+scene('a put that is too large has one kind, whichever limit it meets', async (stage) => {
+  const [server] = await stage.servers(['a']);
+  const local = await kvorum.open({ listen: 'http://127.0.0.1:0' });
+  stage.others.unshift({ end: () => local.close() });
+  for (const etcd of [local, kvorum.connect(local.url), kvorum.connect(server.url)]) {
+    for (const bytes of [1.6e6, 2.5e6, 4e6, 13e6])
+      await assert.rejects(etcd.put('key', new Uint8Array(bytes)), {
+        kind: 'RequestTooLarge',
+        notApplied: true,
+      });
+  }
 });

@@ -109,13 +109,13 @@ scene(
   async (stage) => {
     const project = await Project.create(stage.dir);
     await withPackages(project, ['next', 'react', 'react-dom']);
-    await follow(project, 'Hot reloading');
     await follow(project, 'Next.js');
     await run(project, 'next build');
     for (const [index, command] of ['start', 'dev'].entries()) {
       const [port] = await freePorts(1);
       const args = ['node_modules/next/dist/bin/next', command, '-H', '127.0.0.1', '-p', port];
       const options = { ...shellOf(project), detached: true, stdio: 'ignore' };
+      if (command === 'start') options.env.ETCD_DIR = 'data';
       const server = spawn(process.execPath, args, options);
       const isRunning = () => server.exitCode === null && server.signalCode === null;
       const end = () => isRunning() && process.kill(-server.pid, 'SIGKILL');

@@ -5,7 +5,7 @@ import { cp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
-import { replace } from '../../worker/package/host/replace.js';
+import { recoverReplacement, replace } from '../../worker/package/host/replace.js';
 import { replacing } from '../../worker/package/node/replacing.js';
 import { kvorum, project } from './installed.mjs';
 
@@ -116,4 +116,23 @@ test('a restore on a full disk says so by its kind, and keeps the old data', asy
   `);
   assert.equal(kind, 'DiskFull\n');
   assert.equal(await keysIn(dir), 'old');
+});
+
+test('an open that meets the last step of a replacement says that the directory is in use', async () => {
+  const dir = await storeWith('raced', 'old');
+  const committed = ['1', 'restoring-00000000-0000-0000-0000-000000000000'];
+  const listings = [
+    ['1', 'members-1', 'kvorum-replacement'],
+    ['1', 'members-1'],
+  ];
+  const platform = { names: async () => listings.shift() ?? committed, replacing };
+  await assert.rejects(recoverReplacement(platform, dir), { kind: 'DirectoryInUse' });
+});
+
+test('the lock of a replacement outlasts its staging folder', async () => {
+  const staging = join(await storeWith('locked', 'old'), 'kvorum-replacement');
+  const release = await replacing.tryLock(staging);
+  await rm(staging, { recursive: true });
+  assert.equal(await replacing.tryLock(staging), undefined);
+  release();
 });

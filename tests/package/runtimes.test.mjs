@@ -1,6 +1,9 @@
 // The examples of docs/runtimes.md, except the one for workerd.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 
 import { EdgeRuntime } from 'edge-runtime';
 
@@ -10,6 +13,7 @@ import { bundle, writeExamples } from '../lib/manual.mjs';
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
 import { FIRST_LINES, SEEN } from './lines.mjs';
+import { follow } from './recipes.mjs';
 
 scene('Node, Deno and Bun count in one directory', async (stage) => {
   const project = await Project.unpack(stage.dir);
@@ -49,3 +53,27 @@ scene("Vercel's edge runtime has the client, and no members", async (stage) => {
   assert.equal(await runtime.evaluate('locked()'), '2');
   await assert.rejects(runtime.evaluate('members()'), /use connect/);
 });
+
+scene("Bun's executable keeps a store without the installed package", async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  await writeExamples(project, 'runtimes.md');
+  const run = (program, ...args) => String(execFileSync(program, args, { cwd: project.dir }));
+  run(need('BUN'), 'build', '--compile', 'compiled.js', '--outfile', 'program');
+  await rm(join(project.dir, 'node_modules'), { recursive: true });
+  for (const count of [1, 2]) assert.equal(run('./program'), `${count}\n`);
+});
+
+scene(
+  'the module for Next.js opens no directory in production unless it is named',
+  async (stage) => {
+    const project = await Project.unpack(stage.dir);
+    await follow(project, 'Next.js');
+    const count = (env) =>
+      project.run(`import { etcd } from './app/etcd.js';
+      Object.assign(process.env, ${JSON.stringify({ NODE_ENV: 'production', ...env })});
+      console.log(await (await etcd()).increment('visits'));`);
+    await assert.rejects(count({}), /set ETCD_URL/);
+    assert.equal(await count({ NODE_ENV: 'development' }), '1\n');
+    assert.equal(await count({ ETCD_DIR: 'data' }), '2\n');
+  },
+);

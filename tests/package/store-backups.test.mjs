@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -93,4 +94,5 @@ test("the manual's backup to a file restores", async () => {
   await writeExamples(project, 'runtimes.md');
   await promisify(execFile)(process.execPath, ['backup.mjs'], { cwd: project.dir });
   assert.equal((await using('data', keysOf))[0].value, 'saved');
+  assert.equal((await stat(join(project.dir, 'backup.db'))).mode & 0o077, 0);
 });

@@ -334,6 +334,32 @@ scene(
 );
 
 scene(
+  'the first write to a directory asks for persistent storage, and does not wait',
+  async (stage) => {
+    const tab = await (await Site.start(stage)).openTab();
+    const counts = await tab.run(`
+    let asked = 0;
+    navigator.storage.persist = () => new Promise(() => (asked += 1));
+    const counts = [];
+    for (const [open, options] of [
+      [kvorum.open, {}],
+      [kvorum.openStore, { dir: 'a', persist: false }],
+      [kvorum.openStore, { dir: 'a' }],
+      [kvorum.open, { dir: 'b' }],
+    ]) {
+      const etcd = await open(options);
+      await etcd.get('key');
+      counts.push(asked);
+      for (const value of 'ab') await etcd.put('key', value);
+      counts.push(asked);
+      await etcd.close();
+    }
+    return counts;`);
+    assert.deepEqual(counts, [0, 0, 0, 0, 0, 1, 1, 2]);
+  },
+);
+
+scene(
   'the error says why there is no storage',
   async (stage) => {
     const site = await Site.start(stage, [

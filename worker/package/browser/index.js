@@ -2,7 +2,7 @@
 
 import { opener } from '../host/open.js';
 import { storeOpener, storeRestorer } from '../host/open-store.js';
-import { deleteDirectory, download, isMarker, removeIn, restore, share, whileSettingUp } from './directory.js';
+import { deleteDirectory, download, isMarker, persistStorage, removeIn, restore, share, whileSettingUp } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
 import { sidecarModule, wasmModule } from './parts.js';
 import { replacing } from './replacing.js';
@@ -43,6 +43,8 @@ const platform = {
   },
 
   share,
+
+  persistStorage,
 
   async listen() {
     throw new Error('a browser has no port for others');

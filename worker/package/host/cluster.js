@@ -1,6 +1,7 @@
 // The way to members in this process. The newest leader is asked, and another one when it is gone.
 
 import { Code, EtcdError } from '../client/error.js';
+import { errorOfEnded } from './starts.js';
 
 // In protobuf, which is for paths of gRPC, or in JSON for those of the gateway.
 const said = (request) => (request instanceof Uint8Array || typeof request === 'string'
@@ -46,7 +47,7 @@ export class Cluster {
   call(path, request, signal, token) {
     return new Promise((resolve, reject) => {
       const [member] = this.#members;
-      if (!member) throw new EtcdError(Code.Aborted, this.#why);
+      if (!member) throw errorOfEnded(this.#why);
       this.#last += 1;
       const id = this.#last;
       const abort = () => {
@@ -65,7 +66,7 @@ export class Cluster {
     const session = this.#last;
     const [member] = this.#members;
     if (!member) {
-      lost(new EtcdError(Code.Aborted, this.#why));
+      lost(errorOfEnded(this.#why));
       return { say() {}, pause() {}, end() {} };
     }
     this.#streams.set(session, { member, hear, lost });
@@ -169,7 +170,9 @@ export class Cluster {
 
   // A member is gone. What it was asked may have happened.
   #lose(member) {
-    const error = new EtcdError(Code.Unavailable, LOST);
+    const end = errorOfEnded(this.#why);
+    const isFinal = this.#members.length === 0 && end.code === Code.DataLoss;
+    const error = isFinal ? end : new EtcdError(Code.Unavailable, LOST);
     for (const [id, call] of this.#calls) {
       if (call.member === member) this.#end(id).reject(error);
     }

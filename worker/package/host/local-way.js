@@ -8,19 +8,27 @@ export class LocalWay {
   #isAlone;
   #guest;
   #compactsItself;
+  /** @type {(() => Promise<unknown>) | undefined} Set until the first write. */
+  #persistStorage;
 
   /**
    * @param {Way} members
-   * @param {{ limits?: { sleeps?: boolean } }} platform
-   * @param {Partial<Record<'dir' | 'join' | 'follow' | 'offline' | 'interactive', unknown>>} options
+   * @param {{ limits?: { sleeps?: boolean }, persistStorage?: () => Promise<unknown> }} platform
+   * @param {Partial<Record<'dir' | 'join' | 'follow' | 'offline' | 'interactive' | 'persist', unknown>>} options
    * @param {string[]} names those of the members
    */
-  constructor(members, { limits }, { dir, join, follow, offline, interactive }, names) {
+  constructor(
+    members,
+    { limits, persistStorage },
+    { dir, join, follow, offline, interactive, persist = true },
+    names,
+  ) {
     this.#members = members;
     // In a larger cluster, a write that is proposed again after an election may come after a later one.
     this.#isAlone = names.length === 1 && !join && !follow;
     if (join) this.#guest = { isInteractive: Boolean(interactive), hasCopy: Boolean(offline) };
     if (dir !== undefined) this.#compactsItself = Boolean(limits?.sleeps);
+    if (dir !== undefined && persist) this.#persistStorage = persistStorage;
   }
 
   /** @returns {Way['capabilities']} Each write reads them several times, and a spread is slow. */
@@ -37,6 +45,11 @@ export class LocalWay {
 
   /** @type {Way['call']} */
   call(path, request, signal, token, write) {
+    if (write && this.#persistStorage) {
+      // The browser may ask its user, who need never answer.
+      this.#persistStorage().catch(() => {});
+      this.#persistStorage = undefined;
+    }
     return this.#members.call(path, request, signal, token, write);
   }
 

@@ -66,7 +66,7 @@ export function member(openFiles, tell, openSidecar) {
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
         else if (message.type === 'left') end({ type: 'stopped' });
-        else if (message.reason) end({ ...message, type: 'failed' });
+        else if (message.reason) end({ ...message, type: 'failed', reason: files?.loss ?? message.reason });
       });
       if (options.sleeps) upkeep = new Upkeep(host);
       ports.forEach((port) => host.addPeer(port));

@@ -36,9 +36,11 @@ export const MEMBER_OPTIONS = {
   ...LOGIN,
   token: TEXT,
   dir: DIRECTORY,
+  persist: FLAG,
   quotaBytes: QUOTA,
   wasm: WASM,
   thread: ADDRESS,
+  threads: FLAG,
 };
 
 export const OPEN_OPTIONS = {
@@ -49,7 +51,6 @@ export const OPEN_OPTIONS = {
   name: TEXT,
   offline: FLAG,
   interactive: FLAG,
-  threads: FLAG,
   listen: ADDRESS,
   follow: either(TEXT, OBJECT),
   archive: either(TEXT, OBJECT),

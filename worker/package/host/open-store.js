@@ -136,8 +136,7 @@ async function restore(platform, { dir, backup, replace: mayReplace, wasm, sidec
   let replaces = false;
   await whenClosed(dir);
   await whileSettingUp(dir, async () => {
-    await recoverReplacement(platform, dir);
-    const names = (await platform.names(dir)).filter((name) => name !== 'lost+found');
+    const names = (await recoverReplacement(platform, dir)).filter((name) => name !== 'lost+found');
     replaces = Boolean(mayReplace) && names.includes(ONE_MEMBER);
     if (replaces) return;
     const isUnfinished = names.some(isMark) && !names.includes(ONE_MEMBER);

@@ -45,6 +45,7 @@ const NO_RELAY = 'kvorum: nobody can join at this address, because a member in N
  *   remove(dir, name)    deletes a file or a folder
  *   replacing            the steps of replace.js
  *   share(options, …)    where others may have a directory: the way to the members that run there
+ *   persistStorage()     where directories may be evicted: asks to keep them
  *   listen(way, url)     a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
  *   limits               options of members where memory is short
@@ -182,8 +183,7 @@ async function members(platform, { dir, join, name, members: wanted }) {
 
 /** How many members a cluster's directory has: it is written down when they are first chosen. */
 async function formation(platform, dir, wanted) {
-  await recoverReplacement(platform, dir);
-  const names = await platform.names(dir);
+  const names = await recoverReplacement(platform, dir);
   if (names.some((name) => name.startsWith('joined-'))) {
     throw new Error(`${dir} is that of a member of another cluster: open it with its link again`);
   }

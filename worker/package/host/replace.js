@@ -41,10 +41,7 @@ export async function replace(platform, dir, restoreInto) {
   const [staging, member] = [`${dir}/${STAGING}`, `${dir}/${MEMBER}`];
   await replacing.refuseIfOpen?.(member);
   const release = await replacing.tryLock(staging);
-  if (!release) {
-    const text = `kvorum: another restore into ${dir} is running: wait for it`;
-    throw new EtcdError(Code.FailedPrecondition, text, { kind: 'DirectoryInUse' });
-  }
+  if (!release) throw restoreRunning(dir);
   // If this file is missing later, the directory was deleted, and the restored files with it.
   const witness = `restore-${crypto.randomUUID()}`;
   try {
@@ -72,19 +69,32 @@ export async function replace(platform, dir, restoreInto) {
 
 /**
  * Completes a replacement that was cut off, or frees the space of one that had not been committed. In
- * a browser, the caller is setting up the directory.
+ * a browser, the caller is setting up the directory. Returns the names in it, as of a moment between
+ * replacements.
  *
  * @param {Platform} platform
  * @param {string} dir
  */
 export async function recoverReplacement(platform, dir) {
-  if (!platform.replacing) return;
-  const names = await platform.names(dir);
-  if (isCommitted(names)) await completeAlone(platform, dir);
-  else if (!names.includes(STAGING)) return;
+  const found = await platform.names(dir);
+  if (!platform.replacing || !(isCommitted(found) || found.includes(STAGING))) return found;
+  await completeAlone(platform, dir);
   const release = await platform.replacing.tryLock(`${dir}/${STAGING}`);
   if (release) await removeStaging(platform, dir).finally(release);
+  const names = await platform.names(dir);
+  if (isCommitted(names)) throw restoreRunning(dir);
+  return names;
 }
+
+/** @param {string} dir */
+const restoreRunning = (dir) =>
+  new EtcdError(
+    Code.FailedPrecondition,
+    `kvorum: another restore into ${dir} is running: wait for it`,
+    {
+      kind: 'DirectoryInUse',
+    },
+  );
 
 /** @param {string[]} names */
 const isCommitted = (names) => names.includes(COMMITTED) || names.includes(MOVING);

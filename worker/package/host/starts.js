@@ -39,6 +39,13 @@ export function startError(reason, kind = kindOfText(reason)) {
   return new EtcdError(code, reason, { kind });
 }
 
+/** The error of calls to members that have ended. @param {string} reason */
+export const errorOfEnded = (reason) =>
+  new EtcdError(
+    kindOfText(reason, Code.DataLoss) === 'DirectoryLost' ? Code.DataLoss : Code.Aborted,
+    reason,
+  );
+
 /** @param {Member} member */
 const stop = (member) =>
   new Promise((resolve) => {

@@ -73,10 +73,13 @@ class Handle {
   // Where it only says that it is longer.
   #hole = { at: Infinity, end: 0 };
   #filling;
+  #onUnlinked;
 
-  constructor(path) {
+  constructor(path, onUnlinked) {
     this.#path = path;
     this.#fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
+    // Some file systems count no links.
+    if (fstatSync(this.#fd).nlink > 0) this.#onUnlinked = onUnlinked;
   }
 
   read(into, { at }) {
@@ -157,6 +160,8 @@ class Handle {
 
   flush() {
     attempt(() => fdatasyncSync(this.#fd));
+    // Writes to a deleted file succeed, and must not be acknowledged.
+    if (fstatSync(this.#fd).nlink === 0) this.#onUnlinked?.();
   }
 
   close() {
@@ -170,6 +175,9 @@ export class NodeFiles {
   areOnFileSystem = true;
   #path;
   #disown;
+  // For each file that the member has opened and not removed, what fails its sync if others delete it.
+  #guards = new Map();
+  #hasLostFile = false;
 
   // Opens a directory, and makes it if it is missing. Nobody else may have it open.
   static async open(path) {
@@ -196,14 +204,32 @@ export class NodeFiles {
   open(name) {
     return attempt(() => {
       const fresh = !this.names().includes(name);
-      const handle = new Handle(join(this.#path, name));
+      const handle = new Handle(join(this.#path, name), this.#guardOf(name));
       if (fresh) syncDirectory(this.#path);
       return handle;
     });
   }
 
+  #guardOf(name) {
+    const guard = this.#guards.get(name) ?? (() => {
+      if (this.#guards.get(name) !== guard) return;
+      this.#hasLostFile = true;
+      throw new Error(this.loss);
+    });
+    this.#guards.set(name, guard);
+    return guard;
+  }
+
+  // Why the member has failed, if that is because its files are gone.
+  get loss() {
+    if (!this.#hasLostFile && existsSync(this.#path)) return undefined;
+    return `kvorum: the directory ${this.#path} was deleted, or files in it, while it was open: `
+      + 'restore a backup, or delete what is left and open it again to begin without data';
+  }
+
   remove(name) {
     attempt(() => unlinkSync(join(this.#path, name)));
+    this.#guards.delete(name);
   }
 
   close() {

@@ -71,7 +71,7 @@ export const wasmModule = compiler(
 export const sidecarModule = compiler(
   'kvorum_sidecar_bg.wasm',
   () => new URL('../generated/kvorum_sidecar_bg.wasm', import.meta.url),
-  'leave kvorum out of the bundle',
+  'pass its path with openStore({ sidecarWasm: PATH }), or leave kvorum out of the bundle',
 );
 
 /** Makes an instance of the sidecar's module. */
@@ -87,6 +87,6 @@ export function threadScript(override) {
     override,
     defaults,
     'bundle it too and pass its path with ' +
-      'open({ thread: PATH }), or disable threads with open({ threads: false })',
+      'open({ thread: PATH }), or disable threads with open({ threads: false }); openStore has both options too',
   );
 }

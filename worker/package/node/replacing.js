@@ -6,15 +6,27 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import { isKind } from '../client/error-kinds.js';
+import { MEMBER } from '../host/replace.js';
 import { syncDirectory } from './files.mjs';
 import { isLockFile, own } from './owner.js';
 
+/** In the member's folder. A lock in the staging folder would be deleted with it, and so have two owners. */
+const STAGING_LOCK = 'lock.replacement';
+
 /** @type {import('../host/replace.js').Steps} */
 export const replacing = {
-  tryLock: (staging) =>
-    lock(staging).catch((error) =>
-      isKind(error, 'DirectoryInUse') ? undefined : Promise.reject(error),
-    ),
+  async tryLock(staging) {
+    let release;
+    try {
+      release = await lock(join(dirname(staging), MEMBER, STAGING_LOCK));
+      await create(staging);
+      return release;
+    } catch (error) {
+      release?.();
+      if (isKind(error, 'DirectoryInUse')) return undefined;
+      throw error;
+    }
+  },
 
   refuseIfOpen: async (member) => (await lock(member))(),
 

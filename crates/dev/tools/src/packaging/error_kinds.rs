@@ -45,6 +45,7 @@ const SCRIPT_TEXTS: &[Text] = &[
     ("ValueTooLarge", "the token's *valueBytes* is ", None),
     ("NotWritten", "kvorum: *nothing was written", Some(14)),
     ("TokenExpired", "etcdserver: invalid auth token: *it has expired", None),
+    ("UserChanged", "the user has changed", Some(16)),
     ("StoreRestored", "the store was restored", None),
     ("StoreDeleted", "the store was deleted", None),
     ("LockLost", "mutex: session is expired", None),
@@ -55,8 +56,11 @@ const SCRIPT_TEXTS: &[Text] = &[
     ("ReactionInterrupted", "the object ended during the call", None),
 ];
 
-/// The texts of gRPC's libraries in Go and Rust.
+/// The texts of transports: gRPC's libraries in Go and Rust, and the JSON gateways. A gateway takes
+/// answers of any size, so a message that it has received and refused is a request.
 const FOREIGN_TEXTS: &[Text] = &[
+    ("RequestTooLarge", "grpc: received message *larger than max", None),
+    ("RequestTooLarge", "a request of more than * bytes of JSON", None),
     ("MessageTooLarge", "grpc: *message larger than max", None),
     ("MessageTooLarge", "trying to send message larger than max", None),
 ];
