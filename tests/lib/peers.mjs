@@ -36,7 +36,7 @@ export class Member extends Inner {
 }
 const ACTIONS = {
   users: async (env) => Object.fromEntries(await users(env)),
-  removeUser,
+  removeUser: (...args) => removeUser(...args).catch(({ kind, message }) => ({ kind, message })),
   put: (env, key, options) => client(env, options).put(key, 'by the Worker'),
 };
 export default { async fetch(request, env) {

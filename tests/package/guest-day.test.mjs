@@ -176,7 +176,20 @@ const INCIDENTS = {
     const shown = page.states.length;
     assert.equal(await within(world, 10_000, page.write(), 'a put'), 'ok');
     assert.ok(page.states.slice(shown).includes('removed'));
+    // A relay that turns a member away does not prove its removal.
+    assert.equal(page.hadCopy.at(-1), true);
     await isBack(world, page, 0);
+  },
+
+  async 'a removal that the cluster tells, and a login'(world, page) {
+    const last = page.user;
+    page.user = ['', 'ann', 'bo'][Math.floor(3 * world.random())];
+    page.haltAsRemoved();
+    await world.run(world.between(0, 100));
+    const outcome = await within(world, 10_000, page.write(last), 'a put');
+    assert.equal(outcome, page.user === last ? 'ok' : 'not sent');
+    assert.equal(page.hadCopy.at(-1), false);
+    await isBack(world, page, 2000);
   },
 };
 

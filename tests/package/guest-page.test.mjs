@@ -73,3 +73,43 @@ scene('a page ends its presence when it goes', async (stage) => {
     }
   }
 });
+
+scene('a hidden tab ends its presence when it is closed', async (stage) => {
+  const { server, tab } = await start(stage);
+  const people = () => server.etcdctl.run('get', '--prefix', '--keys-only', 'here/');
+  const owner = await tab();
+  for (let count = 0; count < 4; count += 1) {
+    const page = await tab();
+    await page.evaluate("etcd.present('here/ann', '', { ttl: 3600 }).then(() => {})");
+    await owner.bringToFront();
+    await page.evaluate("etcd.get('k')");
+    await page.close({ runBeforeUnload: true });
+    await until('the end of the presence', async () => (await people()) === '');
+  }
+});
+
+scene("a tab's unsent write is not sent as the next user of another tab", async (stage) => {
+  const { server, tab } = await start(stage);
+  const linkOf = async (user) => `${(await ctl(server, 'member', 'invite')).trim()}&user=${user}`;
+  const open = (link) =>
+    `(globalThis.link = '${link}', kvorum.open({ dir: 'd', join: () => link, interactive: true }))`;
+  const pages = [await tab(open(await linkOf('ann'))), await tab(open(''))];
+  const next = await linkOf('bo');
+  for (const page of pages) {
+    await shows(page, 'connected');
+    await page.evaluate('void (link = new Promise((resolve) => (globalThis.logIn = resolve)))');
+  }
+  const ID = await pages[0].evaluate('etcd.status().then(({ memberId }) => memberId)');
+  await server.etcdctl.run('member', 'remove', BigInt(ID).toString(16));
+  for (const page of pages) {
+    await shows(page, 'removed');
+    await page.evaluate(
+      "void (globalThis.put = etcd.put('k', '').catch((e) => [e.kind, e.notApplied]))",
+    );
+  }
+  for (const page of pages) await page.evaluate(`logIn('${next}')`);
+  for (const page of pages) {
+    assert.deepEqual(await page.evaluate('put'), ['UserChanged', true]);
+    await page.evaluate("etcd.put('later', '')");
+  }
+});

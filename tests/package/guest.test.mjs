@@ -1,7 +1,7 @@
 // A guest of a real server, on a line that fails. guest-day.test.mjs has the times.
 
 import assert from 'node:assert/strict';
-import { rm } from 'node:fs/promises';
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { ctl } from '../lib/etcdctl.mjs';
@@ -145,4 +145,60 @@ scene('a refused join leaves its directory free', async (stage) => {
   await assert.rejects(open({ name: 'ann' }), { kind: 'NameTaken' });
   await (await open({ name: 'ann-2' })).close();
   await assert.rejects(open({ name: 'cy' }), /that of member ann-2/);
+});
+
+const foldersIn = async (dir) =>
+  (await readdir(dir, { withFileTypes: true })).filter((entry) => entry.isDirectory());
+
+scene('a removed guest deletes its copy, and its link does not bring it back', async (stage) => {
+  const { server, open, operator } = await start(stage);
+  const link = await kvorum.connect(server.url).invite({ uses: 9 });
+  const dir = join(stage.dir, 'guest');
+  for (const isRunning of [true, false]) {
+    const etcd = await open({ join: link, name: 'ann', offline: false });
+    const ID = (await etcd.status()).memberId;
+    if (!isRunning) await etcd.close();
+    await operator.call('cluster/member/remove', { ID });
+    if (isRunning) await until('the deletion', async () => (await foldersIn(dir)).length === 0);
+    await etcd.close();
+    for (let count = 0; count < 2; count += 1)
+      await assert.rejects(open({ join: link, offline: false }), { kind: 'MemberRemoved' });
+    assert.deepEqual(await foldersIn(dir), []);
+
+    // A crash has cut the deletion off.
+    await mkdir(join(dir, 'ann'));
+    for (const file of ['ann/store-00000001', 'deleting-copy'])
+      await writeFile(join(dir, file), '');
+    await assert.rejects(open({ join: link }), { kind: 'MemberRemoved' });
+    assert.deepEqual(await foldersIn(dir), []);
+    await rm(dir, { recursive: true });
+  }
+});
+
+scene("a removed guest's unsent writes apply only as the same user", async (stage) => {
+  const { invite, open, operator } = await start(stage);
+  await invite();
+  for (const interactive of [false, true]) {
+    const linkOf = async (user) => (await invite()) + (user && `&user=${user}`);
+    let link = linkOf('');
+    const dir = join(stage.dir, `${interactive}`);
+    const etcd = await open({ dir, join: () => link, interactive });
+    const shown = view(etcd);
+    let last = '';
+    for (const user of ['', 'ann', 'ann', 'bo', '']) {
+      await shown.is('connected');
+      let logIn;
+      link = new Promise((resolve) => (logIn = resolve));
+      await operator.call('cluster/member/remove', { ID: (await etcd.status()).memberId });
+      await shown.is('removed');
+      const writes = Promise.allSettled([etcd.put('k', ''), etcd.put('k', '', { ttl: 600 })]);
+      logIn(linkOf(user));
+      const refusal = user === last ? [undefined, undefined] : ['UserChanged', true];
+      for (const { reason } of await writes)
+        assert.deepEqual([reason?.kind, reason?.notApplied], refusal);
+      await etcd.put('later', '');
+      assert.equal((await operator.delete('k')).deleted, Number(user === last));
+      last = user;
+    }
+  }
 });

@@ -116,3 +116,11 @@ withTabs('an outdated owner gets no request', async (life, [a, , owner], world) 
   assert.ok(error.unsent);
   isThere = false;
 });
+
+withTabs('the last put of a page that is left needs no round trip', async (life, [a], world) => {
+  a.tab.page.leave();
+  const put = await life.begin(a, 'put');
+  await world.sleep(0);
+  await life.kill(a.tab);
+  await world.until('the put', () => world.disk.kvs.some(({ key }) => atob(key) === `k${put.id}`));
+});

@@ -36,6 +36,12 @@ scene("the Worker lists members by user, and removes a user's devices", async (s
 
   await peers.guest('old', { join: await peers.invitation() });
   assert.equal((await peers.act('users')).null[0].name, 'old');
+  await device('tablet', 'cy', { join: await peers.invitation('cy') });
+  const { kind, message } = await peers.act('removeUser', 'cy');
+  assert.equal(kind, 'FailedPrecondition');
+  assert.match(message, /no label.*\["old"\]/);
+  assert.equal((await peers.act('users')).cy, undefined);
+  assert.deepEqual(await peers.act('removeUser', 'dee', { keep: ['old'] }), []);
   assert.equal((await peers.act('removeUser', null))[0].name, 'old');
 
   await peers.act('put', 'k');

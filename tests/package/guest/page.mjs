@@ -95,8 +95,14 @@ export class Page {
   sent = [];
   /** Each state that the application has been shown. */
   states = [];
+  /** The user of the next invitation. */
+  user = '';
+  /** Whether the member's folder was there whenever `join` was called. */
+  hadCopy = [];
+  #author;
   #files = new Set();
   #guest;
+  #halt;
   #heard;
   #writes = 0;
 
@@ -120,12 +126,10 @@ export class Page {
         return { end() {} };
       },
     };
-    watchContact(
-      way,
-      REAL_TIME,
-      undefined,
-      ({ state }) => state === this.state || this.states.push(state),
-    );
+    watchContact(way, REAL_TIME, undefined, ({ state }, { user }) => {
+      this.#author = user ?? this.#author;
+      if (state !== this.state) this.states.push(state);
+    });
   }
 
   /** Moves the member, as browser/sharing does. */
@@ -137,18 +141,24 @@ export class Page {
     this.#heard.open();
   }
 
+  haltAsRemoved() {
+    this.#halt('the member has been permanently removed from the cluster');
+  }
+
   close() {
     return this.#guest.close();
   }
 
   /** Resolves with `ok`, `not sent` or `unknown`, and checks that against what the member has taken. */
-  async write() {
+  async write(author = this.#author) {
     const request = `write ${++this.#writes}`;
-    const error = await this.#guest.call('/v3/kv/put', request).then(
-      () => undefined,
-      (error) => error,
-    );
-    const isUnsent = error?.kind === 'Offline';
+    const error = await this.#guest
+      .call('/v3/kv/put', request, undefined, undefined, { author })
+      .then(
+        () => undefined,
+        (error) => error,
+      );
+    const isUnsent = ['Offline', 'UserChanged'].includes(error?.kind);
     assert.equal(this.sent.filter((it) => it === request).length, isUnsent ? 0 : 1, error);
     return !error ? 'ok' : isUnsent ? 'not sent' : 'unknown';
   }
@@ -160,7 +170,11 @@ export class Page {
       remove: async (_, name) => this.#files.delete(name),
       hold: () => () => {},
     };
-    const options = { dir: 'd', offline: true, join: () => `http://h/#join=${'0'.repeat(32)}` };
+    const join = () => {
+      this.hadCopy.push([...this.#files].some((name) => /^(\w+~)?me$/.test(name)));
+      return `http://h/#join=${'0'.repeat(32)}&user=${this.user}`;
+    };
+    const options = { dir: 'd', offline: true, join };
     const start = async (name, given, ready) => {
       await new Promise((resume) => setTimeout(resume, LOAD_MS));
       this.#files.add(name);
@@ -184,6 +198,11 @@ export class Page {
     });
     const contact = new Contact(host, options, tell);
     setTimeout(() => host.run());
+    this.#halt = (reason) => {
+      contact.stop();
+      host.shut();
+      tell({ type: 'failed', reason });
+    };
     const thread = {
       end() {},
       post(message) {

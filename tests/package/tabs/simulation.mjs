@@ -29,6 +29,8 @@ export class Simulation {
   constructor(seed) {
     this.random = randomOf(~seed);
     this.deliversToFrozen = seed % 2 === 1;
+    /** Whether a page gets `pagehide` before it ends, or is frozen in the back-forward cache. */
+    this.hidesPages = seed % 3 === 0;
   }
 
   /** Usually a few milliseconds. */
@@ -84,6 +86,7 @@ export class Simulation {
       show: () => this.#show(tab.page),
       freeze: async () => {
         if (this.visible === tab.page) await this.#show(undefined);
+        if (this.hidesPages) tab.page.leave();
         tab.page.held = [];
       },
       thaw: () => tab.page.thaw(),
@@ -127,6 +130,7 @@ class Page {
   held;
   visibilityListeners = new Set();
   #isDead = false;
+  #isLeaving = false;
   #lockReleases = new Set();
 
   constructor(world, report) {
@@ -159,7 +163,13 @@ class Page {
     };
   }
 
+  leave() {
+    this.#isLeaving = true;
+    this.visibilityListeners.forEach((listener) => listener());
+  }
+
   async thaw() {
+    this.#isLeaving = false;
     const { held } = this;
     this.held = undefined;
     for (const run of held) await microtasks(run());
@@ -167,6 +177,7 @@ class Page {
 
   kill() {
     const { world } = this;
+    if (world.hidesPages && !this.held) this.leave();
     this.#isDead = true;
     this.visibilityListeners.clear();
     for (const channel of world.channels) if (channel.page === this) channel.close();
@@ -185,6 +196,7 @@ class Page {
       now,
       warn() {},
       isVisible: () => world.visible === this,
+      isLeaving: () => this.#isLeaving,
       isFrozen: () => Boolean(this.held),
       subscribe: (onTick, onVisibility) => {
         const tick = () =>

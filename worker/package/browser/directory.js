@@ -25,7 +25,7 @@ export const isMarker = (name) => name.startsWith(MARKER);
 
 /** @returns {import('./sharing/protocol.js').Browser} */
 function thisBrowser() {
-  let isFrozen = false;
+  let [isFrozen, isLeaving] = [false, false];
   return {
     locks: navigator.locks,
     channel: (name) => new BroadcastChannel(name),
@@ -34,6 +34,7 @@ function thisBrowser() {
     warn: (text) => console.warn(text),
     // A Worker cannot tell whether its page is visible.
     isVisible: () => globalThis.document?.visibilityState === 'visible',
+    isLeaving: () => isLeaving,
     isFrozen: () => isFrozen,
     subscribe(onTick, onVisibility) {
       // In a hidden tab, Chromium runs a timer that another timer has set only once a minute.
@@ -53,6 +54,13 @@ function thisBrowser() {
       for (const [type, listener] of Object.entries(listeners)) {
         globalThis.document?.addEventListener(type, listener, { signal: over.signal });
       }
+      const turn = (/** @type {Event} */ { type }) => {
+        isLeaving = type === 'pagehide';
+        onVisibility();
+      };
+      // The application's own listeners may write, so these come first.
+      for (const type of ['pagehide', 'pageshow'])
+        globalThis.addEventListener(type, turn, { signal: over.signal, capture: true });
       return () => {
         REAL_TIME.clearTimeout(timer);
         over.abort();

@@ -8,6 +8,7 @@ import { isRoutine } from './retries.js';
  * @typedef {object} Contact
  * @property {import('../index.js').GuestState} state
  * @property {import('../index.js').JoinProgress} [progress]
+ * @property {string} [user] that of the member's invitation, or empty; missing while no member answers
  * @property {boolean} [isInDoubt] set while a connected member checks that it still is
  * @property {{ code: number, message: string }} [end] the error of all calls, if the member will not return by itself
  */

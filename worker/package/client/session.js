@@ -6,7 +6,7 @@
 //                                        └─────────────────────────────────────────┘
 
 import { Backlog } from './backlog.js';
-import { GuestReach } from './copy.js';
+import { GuestReach, watchContact } from './copy.js';
 import { increment } from './counter.js';
 import { clusterIdOf } from './decode.js';
 import { METHODS, encode, toJson } from './encode.js';
@@ -70,6 +70,8 @@ export class Session {
   #lastUncoalesced = 0;
   /** The pending writes that conflict with all others. */
   #serialWrites = 0;
+  /** @type {string | undefined} The user of a guest, once its member has named it. */
+  #author;
 
   /**
    * @param {import('./way.js').Way} way
@@ -85,6 +87,7 @@ export class Session {
     this.#reach = isInteractive ? new (guest ? GuestReach : Reach)(way, time) : undefined;
     this.#backlog =
       way.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
+    if (guest) watchContact(way, time, undefined, (_, { user }) => this.#noteAuthor(user));
   }
 
   /**
@@ -134,6 +137,12 @@ export class Session {
       if (!write.hasBegun) write.fail(withOutcome(error, true));
   }
 
+  /** @param {string | undefined} user */
+  #noteAuthor(user) {
+    if (this.#author === undefined) for (const write of this.#queue.pending) write.author = user;
+    this.#author = user ?? this.#author;
+  }
+
   /** @param {Promise<unknown>} answer */
   #interruptible(answer) {
     return new Promise((resolve, reject) => {
@@ -155,6 +164,7 @@ export class Session {
     this.#serialWrites += Number(followsAll);
     const write = new Write(footprint, followsAll, call, this.#time.now());
     write.mayStall = !guest;
+    write.author = this.#author;
     const outcome = new Promise((resolve, reject) => {
       write.resolve = resolve;
       write.fail = (error) => void (this.#leave(write) && reject(error));
@@ -182,7 +192,7 @@ export class Session {
   /** The unsent put that this one replaces, if there is one. @param {Write} put */
   #takeReplaced(put) {
     const last = this.#queue.predecessorOf(put);
-    if (last?.call.coalesce !== true) return undefined;
+    if (last?.call.coalesce !== true || last.author !== put.author) return undefined;
     const [older, newer] = [last.call.request, put.call.request];
     // A put that keeps the value or the lease needs the put that sets it.
     if (older.ignore_value || newer.ignore_value || (newer.ignore_lease && !older.ignore_lease))

@@ -4,6 +4,9 @@
 //   joined-NAME    the member's name, which is also that of its folder
 //   copy-ADDRESS   the member has once had all data of the cluster at this address
 //   used-DIGITS    the member has had the invitation whose key ends with these digits
+//   deleting-copy  the member's folder may be incomplete, and has to go
+//
+// A directory with a used invitation and no member's folder is that of a member that was removed.
 
 import { memberName, partsOfName } from '../client/member-names.js';
 
@@ -19,6 +22,7 @@ import { memberName, partsOfName } from '../client/member-names.js';
 const JOINED = /^joined-(.+)$/;
 const COPY = /^copy-(ws.+)$/;
 const USED = /^used-[0-9a-f]{6}$/;
+const DELETING = 'deleting-copy';
 /** The longest name of a file. */
 const NAME_CHARS = 255;
 
@@ -91,12 +95,8 @@ export class GuestDirectory {
     const known = await this.#find(COPY);
     if (known.includes(name) || name.length > NAME_CHARS) return;
     if (invitation) await this.#files.mark(this.#dir, usedName(invitation));
-    await this.forgetCopy();
+    await this.#remove(COPY);
     await this.#files.mark(this.#dir, name);
-  }
-
-  forgetCopy() {
-    return this.#remove(COPY);
   }
 
   /** Whether an invitation is certainly not the one by which the member has joined. @param {string} invitation */
@@ -111,11 +111,30 @@ export class GuestDirectory {
       await this.#files.mark(this.#dir, usedName(invitation));
   }
 
-  /** Deletes the member's data, which frees the directory for a member of any name. */
-  async wipe() {
-    await this.forgetCopy();
+  async isOfRemovedMember() {
+    const { hasBegun } = recordedIn(await this.#files.names(this.#dir));
+    return !hasBegun && (await this.#find(USED)).length > 0;
+  }
+
+  /** Deletes the member's data, and keeps the record of its invitations. */
+  async deleteCopy() {
+    // A full disk must not prevent the deletion.
+    await this.#files.mark(this.#dir, DELETING).catch(() => {});
+    await this.#remove(COPY);
     const { name, hasBegun } = recordedIn(await this.#files.names(this.#dir));
     if (name !== undefined && hasBegun) await this.#files.remove(this.#dir, name);
+    await this.#files.remove(this.#dir, DELETING);
+  }
+
+  /** Completes a deletion that a crash has cut off. */
+  async recover() {
+    const names = await this.#files.names(this.#dir);
+    if (names.includes(DELETING) && recordedIn(names).name !== DELETING) await this.deleteCopy();
+  }
+
+  /** Deletes the member's data, which frees the directory for a member with any invitation. */
+  async wipe() {
+    await this.deleteCopy();
     await this.#remove(USED);
   }
 

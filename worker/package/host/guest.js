@@ -1,5 +1,5 @@
 // The transport to a member that has joined by an invitation. It gets an invitation when one is
-// needed, and replaces a member that the cluster has removed.
+// needed. It deletes the copy of a member that the cluster has removed, and replaces that member.
 //
 //   starting ── connected, or has a copy ──► serving ── closed, refused, or left ──► ended
 //                                             │   ▲                                    ▲
@@ -13,6 +13,7 @@ import { abortable } from '../client/abortable.js';
 import { CONTACT, OFFLINE } from '../client/copy.js';
 import { isKind, kindOfText } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
+import { partsOfName } from '../client/member-names.js';
 import { shown } from '../client/options.js';
 import { withOutcome } from '../client/outcome.js';
 import { sleep } from '../client/pauses.js';
@@ -22,6 +23,7 @@ import { GuestDirectory, labelled } from './guest-directory.js';
 import { invited } from './host.js';
 import { untilServed } from './joining.js';
 import { LEAVE } from './leave.js';
+import { errorOfEnded } from './starts.js';
 import { onWake } from './wake-events.js';
 
 /**
@@ -48,6 +50,11 @@ const REMOVED =
   'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
 const TIMED_OUT = 'etcdserver: request timed out';
 const closedError = () => new EtcdError(Code.Aborted, 'this client is closed');
+const otherUserError = () =>
+  new EtcdError(
+    Code.Unauthenticated,
+    'kvorum: the user has changed: the member was removed before it sent this write, and has joined again as somebody else',
+  );
 /** @param {string} why */
 const awayError = (why) =>
   new EtcdError(Code.Unavailable, `${OFFLINE}: it was removed, and ${why}`);
@@ -64,7 +71,7 @@ const isSame = (one, other) => one.relay[0] === other.relay[0] && one.cluster ==
 
 /** The error for the reason with which a member has ended. @param {string} reason */
 const endError = (reason) =>
-  new EtcdError(Code.Aborted, kindOfText(reason) === 'MemberRemoved' ? REMOVED : reason);
+  errorOfEnded(kindOfText(reason) === 'MemberRemoved' ? REMOVED : reason);
 
 /** @param {string} reason */
 function refusalError(reason) {
@@ -111,6 +118,8 @@ export class Guest {
   #phase = { name: 'starting', error: closedError() };
   /** @type {Status | undefined} That of the member which runs. */
   #status;
+  /** The user in the name of the last member, or nothing if it has none. */
+  #user = '';
   #gate = new Gate();
   /** @type {Set<(contact: import('../client/copy.js').Contact | undefined) => void>} The streams of the connection's state. */
   #listeners = new Set();
@@ -139,6 +148,7 @@ export class Guest {
 
   /** Resolves when a member serves. @param {JoinOptions} joining */
   async join(joining) {
+    await this.#directory?.recover();
     const copy = this.#canAsk ? await this.#directory?.copy() : undefined;
     try {
       if (copy) await this.#run(copy, joining);
@@ -151,8 +161,8 @@ export class Guest {
   }
 
   /** @type {Way['call']} */
-  call(path, request, signal, token) {
-    if (path !== LEAVE) return this.#call(path, request, signal, token);
+  call(path, request, signal, token, write) {
+    if (path !== LEAVE) return this.#call(path, request, signal, token, Object(write).author);
     // The clients of `listen` send only bytes or text.
     if (!Object(request).leaves) return Promise.reject(new EtcdError(Code.NotFound, 'Not Found'));
     return (this.#leaving ??= this.#leave());
@@ -201,11 +211,20 @@ export class Guest {
     return typeof this.#options.join === 'function';
   }
 
-  /** The member decides which calls need the cluster, and refuses them while it is not connected. @type {Way['call']} */
-  async #call(path, request, signal, token) {
+  /**
+   * The member decides which calls need the cluster, and refuses them while it is not connected.
+   *
+   * @param {string} path
+   * @param {any} request
+   * @param {AbortSignal} [signal]
+   * @param {string} [token]
+   * @param {string} [author] the member's user when a write was called
+   */
+  async #call(path, request, signal, token, author) {
     const calledAt = REAL_TIME.now();
     for (;;) {
       const phase = this.#phase;
+      if (author !== undefined && author !== this.#user) throw otherUserError();
       try {
         if (phase.name === 'serving') return await phase.cluster.call(path, request, signal, token);
       } catch (/** @type {any} */ error) {
@@ -238,8 +257,12 @@ export class Guest {
     return { end: () => this.#listeners.delete(tell) };
   }
 
-  /** @returns {import('../client/copy.js').Contact} */
   #contact() {
+    return { ...this.#connection(), user: this.#user };
+  }
+
+  /** @returns {import('../client/copy.js').Contact} */
+  #connection() {
     const phase = this.#phase;
     const {
       state = 'connecting',
@@ -291,16 +314,22 @@ export class Guest {
   async #joinByInvitation(joining) {
     const address = await this.#invitation(joining.signal);
     try {
-      return await this.#run(address, joining);
+      if (!(await this.#directory?.isOfRemovedMember())) return await this.#run(address, joining);
     } catch (error) {
       if (!isRemoval(error)) throw error;
-      if (!(await this.#canReturn())) {
-        await this.#directory?.presumeUsed(address.invitation);
-        throw error;
-      }
     }
+    if (!(await this.#canReturn())) throw errorOfEnded(REMOVED);
     await this.#directory?.wipe();
     return this.#run(address, joining);
+  }
+
+  /** Deletes the data of a member that the cluster has removed. Its own link must not bring it back. */
+  async #deleteCopy() {
+    try {
+      if (!this.#canAsk) await this.#directory?.presumeUsed((await this.#invitation()).invitation);
+    } finally {
+      await this.#directory?.deleteCopy();
+    }
   }
 
   /** Whether a removed member can get an invitation that it has not had. */
@@ -336,6 +365,7 @@ export class Guest {
       Boolean(copy && isLoaded && (isSame(copy, address) || state === 'offline'));
     const fresh = labelled(this.#name, address);
     const name = (await this.#directory?.claim(fresh)) ?? fresh;
+    this.#user = partsOfName(name).user ?? '';
     const options = { relay, cluster, invitation, joins: true, givesUpPlace: dir === undefined };
     try {
       await this.#start(name, options, (started) =>
@@ -344,7 +374,7 @@ export class Guest {
     } catch (error) {
       const isNew = this.#status?.isAdmitted === false;
       this.#enter(this.#phase, undefined);
-      if (isRemoval(error)) await this.#directory?.forgetCopy();
+      if (isRemoval(error)) await this.#deleteCopy();
       else if (isNew && isRefusal(error)) await this.#directory?.wipe();
       throw error;
     }
@@ -417,7 +447,8 @@ export class Guest {
         ? { name: 'rejoining', error: awayError('is joining again') }
         : { name: 'ended', error },
     );
-    if (isRemoval(error)) await this.#directory?.forgetCopy().catch(() => {});
+    // If this fails, the next start of the member learns of the removal, and tries again.
+    if (isRemoval(error)) await this.#deleteCopy().catch(() => {});
     if (isRemoval(error) && this.#hasAskedToLeave) return this.#directory?.wipe().catch(() => {});
     const end =
       mayReturn && (await this.#canReturn().catch(() => false)) ? await this.#rejoin() : error;

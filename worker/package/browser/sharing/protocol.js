@@ -7,7 +7,8 @@
 //   client ◄── answer or error ── term          owner ── probe ──► client, which knocks
 //                                               owner ── failed ──► all, if the members do not start
 //
-// A request is sent only after an ack. So one that meets a frozen or closed tab had no effect.
+// A request is sent only after an ack. So one that meets a frozen or closed tab had no effect. Only a
+// page that is being left sends at once, because it would not see the ack.
 
 /// <reference lib="dom" />
 
@@ -27,6 +28,7 @@ import { partsOf } from '../../host/paths.js';
  * @property {string} [path]
  * @property {any} [request]
  * @property {string} [token]
+ * @property {string} [author] the user for whom a guest is to send a write
  * @property {boolean} [stream]
  * @property {boolean} [isPaused] pauses or resumes a stream
  * @property {boolean} [end]
@@ -44,6 +46,7 @@ import { partsOf } from '../../host/paths.js';
  * @property {() => number} now in milliseconds
  * @property {(text: string) => void} warn
  * @property {() => boolean} isVisible
+ * @property {() => boolean} isLeaving true from `pagehide` until `pageshow`, and `onVisibility` tells of it
  * @property {() => boolean} isFrozen Chromium may deliver a channel's messages to a frozen page
  * @property {(onTick: () => void, onVisibility: () => void) => () => void} subscribe calls `onTick`
  *   each second, and returns the function that ends the calls

@@ -12,7 +12,7 @@ import { KNOCK } from './protocol.js';
 /**
  * @typedef {import('./protocol.js').Message} Message
  * @typedef {import('../../client/way.js').Heard} Heard
- * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'stream'>} Body
+ * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'author' | 'stream'>} Body
  * @typedef {{ term: string, send(message: Omit<Message, 'from'>): void }} Owner
  * @typedef {{ body: Body, heard: Heard, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
  */

@@ -68,6 +68,8 @@ export class SharedDirectory {
   #lockRequest;
   /** @type {string | undefined} The last term that is known to have this client's directory. */
   #checkedTerm;
+  /** @type {import('./requests.js').Owner | undefined} The last other one that has answered, until it stops. */
+  #lastOwner;
   /** @type {EtcdError | undefined} The error of all requests, once this client is to end. */
   #endError;
   #finish = () => {};
@@ -135,10 +137,13 @@ export class SharedDirectory {
   }
 
   /** @type {Way['call']} */
-  call(path, request, signal, token) {
+  call(path, request, signal, token, write) {
     let abort = () => {};
     const answer = new Promise((hear, lost) => {
-      const { end } = this.#request({ path, request, token }, { hear, lost });
+      const { end } = this.#request(
+        { path, request, token, author: Object(write).author },
+        { hear, lost },
+      );
       abort = () => {
         end();
         lost(signal?.reason);
@@ -170,6 +175,8 @@ export class SharedDirectory {
     const id = this.#requests.add(body, heard);
     if (this.state === 'owning') {
       this.#sendToOwnTerm();
+    } else if (this.#ownerWithoutKnock) {
+      this.#requests.sendQueued(this.#ownerWithoutKnock);
     } else if (this.#requests.queuedCount === 1) {
       this.#knock();
       this.#seekLock();
@@ -186,6 +193,10 @@ export class SharedDirectory {
       term: term.id,
       send: (fields) => term.receive({ from: this.#id, ...fields }),
     });
+  }
+
+  get #ownerWithoutKnock() {
+    return this.state === 'following' && this.#browser.isLeaving() ? this.#lastOwner : undefined;
   }
 
   get #hasFailed() {
@@ -230,6 +241,7 @@ export class SharedDirectory {
   async #own() {
     this.state = 'starting';
     this.#hasHeardOwner = false;
+    this.#lastOwner = undefined;
     // A start would create a deleted directory again.
     if (!(await this.#storage.now())) return;
     const members = await this.#directory.start();
@@ -309,6 +321,7 @@ export class SharedDirectory {
   }
 
   #changeVisibility() {
+    if (this.#ownerWithoutKnock) this.#requests.sendQueued(this.#ownerWithoutKnock);
     if (!this.#browser.isVisible()) return this.#lockRequest?.abort();
     this.#seekLock();
     if (this.#wantsMembers) this.#knock();
@@ -345,6 +358,7 @@ export class SharedDirectory {
     } else if (this.#term && to === this.#term.id) {
       this.#term.receive(message);
     } else if (notice === 'stopped') {
+      if (this.#lastOwner?.term === from) this.#lastOwner = undefined;
       this.#requests.stopped(from);
     } else if (notice === 'failed') {
       const { code, answer } = message;
@@ -396,9 +410,10 @@ export class SharedDirectory {
       return this.#knock();
     }
     this.#requests.failOtherTerms(term);
-    this.#requests.sendQueued({
+    this.#lastOwner = {
       term,
       send: (fields) => this.#channel.post({ from: this.#id, to: term, ...fields }),
-    });
+    };
+    this.#requests.sendQueued(this.#lastOwner);
   }
 }

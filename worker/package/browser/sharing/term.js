@@ -44,7 +44,7 @@ export class Term {
   /** @param {Message} message */
   receive(message) {
     if (this.#state === 'stopped') return;
-    const { from, id = KNOCK, path = '', request, token } = message;
+    const { from, id = KNOCK, path = '', request, token, author } = message;
     const isNew = !this.#sessions.has(from);
     const session = this.#sessions.get(from) ?? this.#openSession(from);
     session.unansweredProbes &&= 0;
@@ -69,7 +69,13 @@ export class Term {
       const canceled = new AbortController();
       requests.set(id, { end: () => canceled.abort() });
       const call = this.#members
-        .call(path, request, canceled.signal, token)
+        .call(
+          path,
+          request,
+          canceled.signal,
+          token,
+          author === undefined ? undefined : Object({ author }),
+        )
         .finally(async () => {
           if (!(await this.#parts.storage.recent())) throw lostError(this.#parts.dir);
         })
