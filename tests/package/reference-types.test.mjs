@@ -118,7 +118,7 @@ test('each example compiles', async () => {
   for (const page of PAGES) {
     for (const [, code] of page.text.matchAll(/^```js\n(.*?)^```/gms)) {
       const inFunction = `${importsOf(page, valuesOf, '')}
-        declare const etcd: import('kvorum').ExtendedClient;
+        declare const etcd: import('kvorum').Client;
         async function example() {\n${code}}`;
       files.push(`example-${files.length}.mts`);
       await project.write(files.at(-1), code.startsWith('import') ? code : inFunction);

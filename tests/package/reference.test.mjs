@@ -15,7 +15,7 @@ test('it has each export and code, and none of the helper types', () => {
   for (const [name, code] of Object.entries(kvorum.Code)) {
     assert.match(page, new RegExp(`^\\| \`${name}\` \\| \`${code}\` \\| \\w`, 'm'));
   }
-  assert.doesNotMatch(page, /\b(IfOpen|IfCalled|Shown|Given|PassedOn)\b/);
+  assert.doesNotMatch(page, /\b(IfOpen|IfText|Named|ValueOf|UnlessBytes|Shown|Given|PassedOn)\b/);
 });
 
 test('the examples of the client run', async (t) => {

@@ -24,27 +24,27 @@ const point: ValueType<Point> = json;
 /** Declarations that must compile, and others that must be refused. */
 const PROGRAM = `
 import {
-  connect, json, number, open,
+  connect, json, number, open, openStore,
   type Client, type ConnectOptions, type GetOptions, type GetResponse, type KeyValue, type Operation, type Txn,
-  type TypedOperation, type TypedTxn, type ValueType, type WatchEvent,
+  type ValueType, type WatchEvent,
 } from 'kvorum';
 import wasm from 'kvorum/kvorum_worker_bg.wasm';
 ${SAME}
 export async function plain(etcd: Client) {
   const texts: GetResponse = await etcd.get('a');
   const bytes: GetResponse<Uint8Array> = await etcd.get('a', { bytes: true });
-  const named = await etcd.get<true>('a', { bytes: true });
-  is<typeof named, GetResponse<import('kvorum').OwnBytes>>(true);
+  const own = await etcd.get('a', { bytes: true });
+  is<typeof own, GetResponse<import('kvorum').OwnBytes>>(true);
   const pair: KeyValue = texts.kvs[0];
   for await (const event of etcd.watch('a')) is<typeof event, WatchEvent>(true);
   const { prevKv } = await etcd.put('a', 'b', { prevKv: true });
   is<typeof prevKv, KeyValue | undefined>(true);
   // @ts-expect-error a number is not a string
   await etcd.put('a', 1);
-  return [bytes, pair, ['http://a', 'http://b'].map(connect)];
+  return [bytes, pair];
 }
 
-export async function extended(fake: Client) {
+export async function counters(fake: Client) {
   const etcd = connect('http://a', { token: async () => 'a' }).namespace('a/');
   const [sum, taken] = [await etcd.increment('n'), await (await open()).take('a', { as: point })];
   is<typeof sum, number>(true);
@@ -96,8 +96,8 @@ export async function typed(etcd: Client) {
   await etcd.txn({ then: [{ put: ['a', 'b', { ttl: 60 }] }] });
   const app: Client = etcd.namespace('app/');
   await app.txn({ then: [{ put: ['a', { x: 1 }, { as: json }] }, { put: ['b', 'text'] }] });
-  const typedPut: TypedOperation = { put: ['a', { x: 1 }, { as: json }] };
-  const typedTxn: TypedTxn = { else: [{ txn: { then: [typedPut] } }] };
+  const typedPut: Operation = { put: ['a', { x: 1 }, { as: json }] };
+  const typedTxn: Txn = { else: [{ txn: { then: [typedPut] } }] };
   const put: Operation = { put: ['a', { x: 1 }, { as: point }] };
   const txn: Txn = { then: [put, { put: ['b', 1, { as: number }] }, { txn: typedTxn }] };
   await app.txn(txn);
@@ -109,6 +109,51 @@ export async function typed(etcd: Client) {
   const { prevKvs } = await etcd.delete('a', { as: json });
   is<typeof prevKvs[0]['value'], any>(true);
   return stop;
+}
+
+export async function withoutAs(etcd: Client) {
+  // @ts-expect-error the value would be text
+  await etcd.get<Point>('a');
+  // @ts-expect-error
+  await etcd.get<Point>('a', { prefix: true });
+  // @ts-expect-error
+  await etcd.get<boolean>('a');
+  // @ts-expect-error
+  etcd.list<Point>();
+  // @ts-expect-error
+  await etcd.delete<Point>('a', { prevKv: true });
+  // @ts-expect-error
+  await etcd.take<number>('a');
+  // @ts-expect-error
+  etcd.live<Point>('a');
+  // @ts-expect-error
+  etcd.watch<Point>('a');
+  // @ts-expect-error
+  await etcd.stm((tx) => tx.get<Point>('a'));
+  // @ts-expect-error
+  etcd.live('a', { initial: [] as KeyValue<string, Point>[] });
+  const { kvs } = await etcd.get<boolean>('a', { as: json });
+  is<typeof kvs, KeyValue<string, boolean>[]>(true);
+}
+
+export async function refusedAtRunTime(etcd: Client) {
+  // @ts-expect-error only a single put can be replaced
+  await etcd.txn({ then: [{ put: ['a', 'b', { coalesce: true }] }] });
+  // @ts-expect-error
+  await etcd.txn({ then: [{ put: ['a', 1, { as: number, coalesce: true }] }] });
+  // @ts-expect-error live takes either as or bytes
+  etcd.live('a', { as: point, bytes: true });
+  // @ts-expect-error a candidate's value is an argument
+  await etcd.campaign('a', 'b', { value: 'c' });
+}
+
+export async function locks(etcd: Client) {
+  const attempt = await etcd.tryLock('a', async () => 1, { value: 'ann', ttl: 5 });
+  if (attempt.acquired) is<typeof attempt.result, number>(true);
+  await (await etcd.tryAcquire('a', { value: new Uint8Array() }))?.release();
+  const holder = await etcd.holder('a');
+  is<typeof holder, KeyValue | null>(true);
+  await etcd.stm(async (tx) => new Blob([(await tx.get('a', { bytes: true }))!]));
 }
 
 export async function wrapped(etcd: Client) {
@@ -132,6 +177,8 @@ export const clients = () => [
   connect('https://a', { token: 'T', fetch: (...args) => fetch(...args) }),
   // @ts-expect-error the option is called user
   connect('https://a', { username: 'ann' }),
+  open({ dir: 'a', persist: false }),
+  openStore({ dir: 'a', persist: false }),
   open({ user: 'root', password: 'secret' }),
   open({ wasm, thread: './thread.js' }),
 ];
@@ -151,6 +198,18 @@ export function hooks(etcd: Client | undefined, initial: readonly KeyValue[]) {
   is<typeof always, readonly KeyValue[]>(true);
   const inVue = useLiveInVue(ref(etcd), () => 'a', { prefix: true });
   is<typeof inVue.value, readonly KeyValue[] | undefined>(true);
+  const named = useLive<Point>(etcd, 'a', { as: json, initial: [] });
+  is<typeof named, readonly KeyValue<string, Point>[]>(true);
+  useLiveInVue<Point>(etcd, 'a', { as: json }).value?.[0].value.x;
+  live<Point>(etcd, 'a', { as: json }).subscribe((kvs) => kvs?.[0].value.x);
+  // @ts-expect-error the values would be text
+  useLive<Point>(etcd, 'a');
+  // @ts-expect-error
+  useLiveInVue<Point>(etcd, 'a', { prefix: true });
+  // @ts-expect-error
+  live<Point>(etcd, 'a', { initial: [] });
+  // @ts-expect-error live takes either as or bytes
+  useLive(etcd, 'a', { as: point, bytes: true });
   live(etcd, 'a', { initial }).subscribe((kvs) => is<typeof kvs, readonly KeyValue[]>(true));
 }
 `;
@@ -185,6 +244,8 @@ export function spread(stores: Stores): [SecondaryStorage, HonoStore, Driver] {
 }
 
 export async function read(etcd: StoreClient) {
+  await etcd.restoreArchive({ at: await etcd.increment('a'), force: true });
+  await etcd.destroy({ force: true });
   etcd.live('a', { onError: ({ key, retryAfter }) => [key?.length, retryAfter?.toFixed()], onRecover() {} });
   const { kvs } = await etcd.get('a', { as: point, bytes: true });
   is<typeof kvs, KeyValue<import('kvorum').OwnBytes, Point>[]>(true);

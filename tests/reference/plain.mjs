@@ -1,27 +1,22 @@
 // Shows the package's types as an ordinary call sees them. The declarations have type parameters for
-// `bytes: true`, and others that only keep old wrappers and fakes compiling. A parameter that follows
-// a hidden one is hidden too, because it cannot be given in the place where it would be shown. The
-// exception is the `V` of a read, which is also taken in the first place.
+// `bytes: true`, and others that keep wrappers and fakes compiling. A parameter that follows a hidden
+// one is hidden too, because it cannot be given in the place where it would be shown. The exception is
+// the `V` of a read with `as`, which is also taken in the first place.
 
 import { IntrinsicType, ReflectionKind, Type } from 'typedoc';
 
-const HIDDEN_PARAMETERS = ['B', 'Bytes', 'J', 'M', 'Source'];
-
-const READS = /^(get|list|delete|live|take)$/;
+const HIDDEN_PARAMETERS = ['B', 'Bytes', 'M', 'Named'];
 
 /** What each helper type stands for. */
 const HELPERS = {
   Given: ([type]) => type,
-  Key: ([type]) => type,
-  Value: ([type]) => type,
-  IfCalled: ([, type]) => type,
-  WiderInCall: ([, , type]) => type,
+  UnlessBytes: ([, type]) => type,
+  IfText: () => new IntrinsicType('unknown'),
   IfOpen: () => new IntrinsicType('never'),
   Shown: () => new IntrinsicType('string'),
   ValueOf: () => new IntrinsicType('string'),
   Returned: () => new IntrinsicType('string'),
   OwnBytes: () => new IntrinsicType('Uint8Array'),
-  ByteStream: () => new IntrinsicType('ReadableStream<Uint8Array>'),
 };
 
 export function makePlain(project) {
@@ -31,8 +26,8 @@ export function makePlain(project) {
     all.filter((it) => it.kindOf(ReflectionKind.TypeParameter) && isHidden(it)),
   );
   for (const reflection of all) {
-    if (reflection.default && isValueOfRead(reflection))
-      reflection.default = new IntrinsicType('string');
+    if (isValueOfRead(reflection)) delete reflection.default;
+    if (reflection.name === 'this') project.removeReflection(reflection);
     const isHelper = reflection.kindOf(ReflectionKind.TypeAlias) && reflection.name in HELPERS;
     // Options are listed wherever they apply, but methods only once.
     const isRepeated = reflection.inheritedFrom && reflection.kindOf(ReflectionKind.Method);
@@ -47,10 +42,12 @@ export function makePlain(project) {
 
 const hasHiddenName = (parameter) => HIDDEN_PARAMETERS.includes(parameter?.name);
 
+/** Whether it is the `V` of a signature that requires the option `as`. */
 const isValueOfRead = (parameter) =>
   parameter?.name === 'V' &&
-  READS.test(parameter.parent?.name) &&
-  parameter.parent.parent.kindOf(ReflectionKind.Method);
+  parameter.parent?.parameters
+    ?.at(-1)
+    .type.types?.some(({ declaration }) => declaration?.getChildByName('as'));
 
 function isHidden(parameter) {
   const all = parameter?.parent?.typeParameters ?? [];
@@ -78,7 +75,6 @@ function simplified(type) {
     return new IntrinsicType('string');
   if (type.type !== 'reference') return type;
   if (type.refersToTypeParameter) {
-    if (type.name === 'Source') return type.reflection.default;
     if (hasHiddenName(type)) return new IntrinsicType('boolean');
     const isOfCall = type.reflection?.parent?.kindOf(ReflectionKind.CallSignature);
     return isOfCall && isHidden(type.reflection) ? new IntrinsicType('string') : type;

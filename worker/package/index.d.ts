@@ -1,13 +1,13 @@
 /**
  * {@link open}, {@link openStore} and {@link connect} return a client, which the examples call `etcd`. It
- * has the methods of {@link Client} and {@link ExtendedClient}.
+ * has the methods of {@link Client}.
  *
  * Answers have keys (`T`) and values (`V`) as strings. With `bytes: true` both are `Uint8Array`, and with `as`
  * the values have that type:
  * ```js
  * const { kvs } = await etcd.get('visits', { as: number });   // kvs[0].value is a number
  * ```
- * For JSON, name the type: `get<Job>('job', { as: json })`. Without `as` the value is still text. Such a call takes no
+ * For JSON, name the type: `get<Job>('job', { as: json })`. Without `as` that does not compile. Such a call takes no
  * option `bytes`, which is the `never` in its signature. For both, or to name the type only once, declare
  * `const job: ValueType<Job> = json`, and pass `{ as: job }`.
  *
@@ -216,12 +216,15 @@ export interface Condition extends KeysOptions {
   lease?: Lease | string;
 }
 
-/** The options of a put with a value of a type. */
-type PutAs = Omit<PutOptions, 'signal' | 'bytes'> & { as: ValueType<any> };
+/** The options of a put in a transaction. */
+type TxnPutOptions = Omit<PutOptions, 'signal' | 'bytes' | 'coalesce'>;
+
+/** The same, with a value of a type. */
+type PutAs = TxnPutOptions & { as: ValueType<any> };
 
 /** A step of a transaction, with the arguments of the method of that name. */
 export type Operation =
-  | { put: [key: Data, value: Data, options?: Omit<PutOptions, 'signal' | 'bytes'>] }
+  | { put: [key: Data, value: Data, options?: TxnPutOptions] }
   // Not `unknown`: programs that never use `as` read the value of a put as `Data`.
   | { put: [key: Data, value: any, options: PutAs] }
   | { get: Data | [key: Data, options?: Omit<GetOptions, 'signal' | 'bytes' | 'as'>] }
@@ -237,12 +240,6 @@ export interface Txn {
   then?: Operation[];
   else?: Operation[];
 }
-
-/** Another name for `Operation`. */
-export type TypedOperation = Operation;
-
-/** Another name for `Txn`. */
-export type TypedTxn = Txn;
 
 export interface TxnResponse<T = string> {
   revision: number;
@@ -301,10 +298,10 @@ export interface Watch<T = string, V = T> extends AsyncIterable<WatchEvent<T, V>
 /** The options of `live`. */
 export interface LiveOptions<Bytes extends boolean = false, V = Shown<Bytes>>
   extends AnswerOptions<Bytes>, KeysOptions, RetryOptions {
-  /** The type of the values. A pair with a value of another type is left out. */
-  as?: ValueType<V>;
+  /** The type of the values. A pair with a value of another type is left out. It excludes `bytes`. */
+  as?: UnlessBytes<Bytes, ValueType<V>>;
   /** The value until the keys are read, for example the one that a server has read for its page. */
-  initial?: readonly KeyValue<Shown<Bytes>, V>[];
+  initial?: readonly KeyValue<Shown<Bytes>, Given<V>>[];
   /**
    * Shows this client's own puts and deletions at once, and takes them back if they fail. It is the
    * default of an `interactive` client, which also shows transactions without conditions.
@@ -356,6 +353,13 @@ export interface Live<T = string, V = T> extends AsyncIterable<readonly KeyValue
   ): () => void;
 }
 
+export interface StmGetOptions<Bytes extends boolean = false, V = Shown<Bytes>> {
+  /** The type of the value. */
+  as?: ValueType<V>;
+  /** Return the value as `Uint8Array`. Without this, one that is not text in UTF-8 is an error. */
+  bytes?: Bytes;
+}
+
 export interface StmPutOptions<V = Data> {
   /** The lease with which the key is deleted. */
   lease?: Lease | string;
@@ -368,9 +372,12 @@ export interface StmPutOptions<V = Data> {
 /** The transaction that `stm` passes to a function. All of its reads and writes are atomic. */
 export interface Stm {
   /** Returns the value of a key, or `undefined` if it does not exist. */
-  get<V = string>(key: string, options?: { as?: ValueType<V>; bytes?: false }): Promise<V | undefined>;
-  /** Returns the bytes of a value. Without this option, a value that is not text in UTF-8 is an error. */
-  get<V = OwnBytes>(key: string, options: { as?: ValueType<V>; bytes: true }): Promise<V | undefined>;
+  get<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    key: string, options: StmGetOptions<B, V> & { as: ValueType<V> },
+  ): Promise<Given<V> | undefined>;
+  get<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    this: IfText<Named>, key: string, options?: StmGetOptions<B, V>,
+  ): Promise<Given<V> | undefined>;
   /** Writes a key at the commit. */
   put(key: string, value: Data, options?: StmPutOptions): void;
   put<V>(key: string, value: V, options: StmPutOptions<V> & { as: ValueType<V> }): void;
@@ -466,10 +473,8 @@ export interface Member {
 /** The type of keys and values in answers. */
 export type Shown<Bytes extends boolean> = Bytes extends true ? Uint8Array : string;
 
-/** As `Shown`, for what a call returns. A fake may return any bytes. */
-export type Returned<B, M extends 'open' = never> =
-  | (boolean extends B ? Shown<B & boolean> : B extends true ? OwnBytes : string)
-  | IfOpen<M, Shown<B & boolean>>;
+/** As `Shown`, for what a call returns. */
+export type Returned<B extends boolean> = [B] extends [never] ? string : ValueOf<string, B>;
 
 /**
  * Bytes that a call returns: `Uint8Array<any>`, in a form that TypeScript before 5.7 reads, too. They fit
@@ -477,41 +482,30 @@ export type Returned<B, M extends 'open' = never> =
  */
 export type OwnBytes = { readonly buffer: any; subarray(begin?: number, end?: number): OwnBytes } & Uint8Array;
 
-/**
- * The values of a read. Its first type argument is the option `bytes`, as in `get<true>`, or else their
- * type, as in `get<Job>`. Where `B` is a wrapper's own parameter, the intersections are empty.
- */
-type ValueOf<B> = [B] extends [boolean]
-  ? Returned<B>
-  : [B] extends [object] ? B & object : B & (object | string | number | null);
+/** `T`, unless the option `bytes` is true. */
+type UnlessBytes<Bytes, T> = [Bytes, true] extends [true, Bytes] ? never : T;
+
+// Each read has an overload with the option `as`, and one without.
+//
+// - A caller names only the first type parameter, `Named`, and the others then take their defaults.
+//   Otherwise `B` is inferred from the option `bytes`, and `V` from `as`.
+// - All overloads of a method have type parameters with the same constraints. Otherwise TypeScript
+//   gives no types to the parameters of a wrapper or a fake: `get: (key, options) => …`.
+
+/** The values of a read whose options do not give their type. */
+type ValueOf<Named, B extends boolean> = B extends true ? OwnBytes : Named;
+
+/** The type of `this` in an overload without `as`. No client fits if the values cannot be text. */
+type IfText<Named> = string extends Named ? unknown : 'a type of values needs the option as';
 
 /** `V`, which is not inferred from this place. TypeScript has `NoInfer` only since 5.4. */
 type Given<V> = [V][V extends unknown ? 0 : never];
 
-// The following types keep wrappers and fakes of a client valid, also those that know no `as`.
-//
-// - `get` and `delete` have no overloads, because generic wrappers and spies see only the last one.
-//   In `put` and `watch` that is the one without `as`.
-// - All overloads of a method have type parameters with the same constraints. Otherwise TypeScript
-//   gives no types to the parameters of `put: (key, value, options) => …`.
-
 /**
- * `never` in a call, which leaves `M` at its default. It is `T` where all type parameters are open:
- * in `ReturnType` and `Parameters`, and when a wrapper or a fake is compared with the method.
+ * `never` in a call, which leaves `M` at its default. It is `T` where all type parameters are open: in
+ * `ReturnType` and `Parameters`, and in a generic wrapper such as `retried(etcd.get)`.
  */
-export type IfOpen<M extends 'open', T> = { open: T }[Given<M>];
-
-/** The reverse, for functions with overloads: `T` in a call, and `never` where `M` is open. */
-type IfCalled<M extends 'open', T> = [M] extends [never] ? T : never;
-
-/** Also `Wide` in a call, where `J` is `any`. A wrapper or a fake only has to take `T`. */
-type WiderInCall<J, T, Wide> = J extends 'open' ? T : Wide;
-
-/** The keys of an answer: `K` in a call. */
-type Key<K, M extends 'open'> = K | IfOpen<M, string | Uint8Array>;
-
-/** The values of an answer: `V` in a call. */
-type Value<V, M extends 'open'> = Given<V> | IfOpen<M, any>;
+type IfOpen<M extends 'open', T> = { open: T }[Given<M>];
 
 /**
  * The arguments of a put that are passed on, from an `Operation` or by a wrapper. The second form
@@ -538,19 +532,17 @@ export interface Client extends AsyncDisposable {
    * await etcd.put('point', { x: 1 }, { as: json, ttl: 60 });
    * ```
    */
-  put<V, M extends 'open' = never>(
-    key: Data, value: V, options: PutOptions & { as: ValueType<V> },
-  ): Promise<PutResponse<Key<string, M>, V>>;
+  put<V, B extends boolean = false>(
+    key: Data, value: V, options: PutOptions<B> & { as: ValueType<V> },
+  ): Promise<PutResponse<Returned<B>, V>>;
   /**
    * Writes a key. This form also takes `put(...operation.put)`.
    * @hidden
    */
-  put<B = false, M extends 'open' = never>(
-    ...put: PassedOn<B & boolean>
-  ): Promise<PutResponse<Returned<B & boolean, M>>>;
-  put<B = false, M extends 'open' = never>(
-    key: Data, value: Data, options?: PutOptions<B & boolean>,
-  ): Promise<PutResponse<Returned<B & boolean, M>>>;
+  put<Named = string, B extends boolean = false>(...put: PassedOn<B>): Promise<PutResponse<Returned<B>>>;
+  put<Named = string, B extends boolean = false>(
+    key: Data, value: Data, options?: PutOptions<B>,
+  ): Promise<PutResponse<Returned<B>>>;
   /**
    * Reads one or more keys. `kvs` is empty if there is none.
    * ```js
@@ -558,9 +550,12 @@ export interface Client extends AsyncDisposable {
    * const { kvs, more } = await etcd.get('users/', { prefix: true, limit: 10 });
    * ```
    */
-  get<B = false, V = ValueOf<B>, M extends 'open' = never>(
-    key: Data, options?: GetOptions<B & boolean, V | IfOpen<M, any>>,
-  ): Promise<GetResponse<Key<Returned<B>, M>, Value<V, M>>>;
+  get<Named = string, B extends boolean = false, V = ValueOf<Named, B>, M extends 'open' = never>(
+    key: Data, options: GetOptions<B, V> & { as: ValueType<V> },
+  ): Promise<GetResponse<Returned<B>, Given<V>>>;
+  get<Named = string, B extends boolean = false, V = ValueOf<Named, B>, M extends 'open' = never>(
+    this: IfText<Named>, key: Data, options?: GetOptions<B, V | IfOpen<M, any>>,
+  ): Promise<GetResponse<Returned<B>, Given<V> | IfOpen<M, any>>>;
   /**
    * Reads any number of keys in pages, all at one revision. `key` is a prefix, unless `fromKey` or
    * `rangeEnd` is set; by default all keys are read.
@@ -568,18 +563,46 @@ export interface Client extends AsyncDisposable {
    * for await (const { key, value } of etcd.list('users/')) console.log(key, value);
    * ```
    */
-  list<B = false, V = ValueOf<B>, M extends 'open' = never>(
-    key?: Data, options?: ListOptions<B & boolean, V>,
-  ): Listing<Returned<B, M>, Given<V>>;
+  list<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    key: Data | undefined, options: ListOptions<B, V> & { as: ValueType<V> },
+  ): Listing<Returned<B>, Given<V>>;
+  list<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    this: IfText<Named>, key?: Data, options?: ListOptions<B, V>,
+  ): Listing<Returned<B>, Given<V>>;
   /**
    * Deletes one or more keys.
    * ```js
    * const { deleted } = await etcd.delete('users/', { prefix: true });
    * ```
    */
-  delete<B = false, V = ValueOf<B>, M extends 'open' = never>(
-    key: Data, options?: DeleteOptions<B & boolean, V | IfOpen<M, any>>,
-  ): Promise<DeleteResponse<Key<Returned<B>, M>, Value<V, M>>>;
+  delete<Named = string, B extends boolean = false, V = ValueOf<Named, B>, M extends 'open' = never>(
+    key: Data, options: DeleteOptions<B, V> & { as: ValueType<V> },
+  ): Promise<DeleteResponse<Returned<B>, Given<V>>>;
+  delete<Named = string, B extends boolean = false, V = ValueOf<Named, B>, M extends 'open' = never>(
+    this: IfText<Named>, key: Data, options?: DeleteOptions<B, V | IfOpen<M, any>>,
+  ): Promise<DeleteResponse<Returned<B>, Given<V> | IfOpen<M, any>>>;
+  /**
+   * Adds to a counter in decimal text, which begins at 0, and returns the sum. It is applied at most
+   * once. A value that is no whole number fails with the code 9, and a sum beyond
+   * `Number.MAX_SAFE_INTEGER` with 11.
+   * ```js
+   * const hits = await etcd.increment('hits', { ttl: 60 });
+   * ```
+   */
+  increment(key: Data, options?: IncrementOptions): Promise<number>;
+  /**
+   * Deletes a key, and returns its value to at most one caller; `undefined` if there is none. Without
+   * `bytes`, a value that is not text in UTF-8 is a `TypeError`, whose field `bytes` has it.
+   * ```js
+   * const user = await etcd.take('login/7f3a');
+   * ```
+   */
+  take<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    key: Data, options: TakeOptions<B, V> & { as: ValueType<V> },
+  ): Promise<Given<V> | undefined>;
+  take<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    this: IfText<Named>, key: Data, options?: TakeOptions<B, V>,
+  ): Promise<Given<V> | undefined>;
   /**
    * Runs a transaction with a single revision.
    * ```js
@@ -589,9 +612,7 @@ export interface Client extends AsyncDisposable {
    * });
    * ```
    */
-  txn<B extends boolean = false, M extends 'open' = never>(
-    txn: Txn, options?: AnswerOptions<B>,
-  ): Promise<TxnResponse<Returned<B, M>>>;
+  txn<B extends boolean = false>(txn: Txn, options?: AnswerOptions<B>): Promise<TxnResponse<Returned<B>>>;
   /**
    * Calls `work`, and then writes its changes. If another client has changed a key that `work` has
    * read, `work` is called again, so it must have no other effects. Resolves with its result.
@@ -607,21 +628,24 @@ export interface Client extends AsyncDisposable {
    * for await (const event of etcd.watch('users/', { prefix: true })) console.log(event.type, event.key);
    * ```
    */
-  watch<V, M extends 'open' = never>(
-    key: Data, options: WatchOptions & { as: ValueType<V> },
-  ): Watch<Key<string, M>, V | undefined>;
-  watch<B = false, M extends 'open' = never>(
-    key: Data, options?: WatchOptions<B & boolean> | IfOpen<M, WatchOptions>,
-  ): Watch<Returned<B & boolean, M>>;
+  watch<V, B extends boolean = false>(
+    key: Data, options: WatchOptions<B> & { as: ValueType<V> },
+  ): Watch<Returned<B>, V | undefined>;
+  watch<Named = string, B extends boolean = false>(
+    this: IfText<Named>, key: Data, options?: WatchOptions<B>,
+  ): Watch<Returned<B>>;
   /**
    * The current value of one or more keys, which is updated with each change.
    * ```js
    * const stop = etcd.live('users/', { prefix: true }).subscribe((kvs) => console.log(kvs.length));
    * ```
    */
-  live<B = false, V = ValueOf<B>, M extends 'open' = never>(
-    key: Data, options?: LiveOptions<B & boolean, V>,
-  ): Live<Returned<B, M>, V>;
+  live<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    key: Data, options: LiveOptions<B, V> & { as: ValueType<V> },
+  ): Live<Returned<B>, Given<V>>;
+  live<Named = string, B extends boolean = false, V = ValueOf<Named, B>>(
+    this: IfText<Named>, key: Data, options?: LiveOptions<B, V>,
+  ): Live<Returned<B>, Given<V>>;
   /**
    * A client for the keys with a prefix, which it adds and removes automatically, also for locks
    * and elections. It ends with this client.
@@ -648,6 +672,18 @@ export interface Client extends AsyncDisposable {
    */
   lease(seconds: number, options?: LeaseOptions): Promise<Lease>;
   /**
+   * Puts a key that lasts as long as this client, and puts it again whenever it is lost. It keeps the
+   * process alive. Resolves when the key is there.
+   * ```js
+   * const presence = await etcd.present('online/ann', 'here');
+   * await presence.leave();
+   * ```
+   */
+  present<V>(key: Data, value: V, options: PresenceOptions<V> & { as: ValueType<V> }): Promise<Presence>;
+  present(key: Data, value: Data, options?: PresenceOptions): Promise<Presence>;
+  /** Takes up a lease by its ID, and renews it. One that has ended fails with the code 5. */
+  resumeLease(id: string, options?: ResumeOptions): Promise<Lease>;
+  /**
    * Waits for a lock, runs the work, and releases the lock. Fails with the kind `LockLost` if the lock was
    * lost during the work.
    * ```js
@@ -657,6 +693,36 @@ export interface Client extends AsyncDisposable {
   lock<T>(
     name: string, work: (held: Held) => T | Promise<T>, options?: LockOptions,
   ): Promise<T>;
+  /**
+   * Waits for a lock, in one queue with `lock`, and leaves it to the caller to release it.
+   * ```js
+   * const lock = await etcd.acquire('edit', { ttl: 300 });
+   * await etcd.txn({ if: [lock.held], then: [{ put: ['page', 'text'] }] });
+   * await lock.release();
+   * ```
+   */
+  acquire(name: string, options?: LockOptions): Promise<Lock>;
+  /**
+   * Like `lock`, but runs the work only if the lock is free, and never waits for it.
+   * ```js
+   * const { acquired } = await etcd.tryLock('nightly', () => etcd.put('report', 'done'));
+   * ```
+   */
+  tryLock<T>(
+    name: string, work: (held: Held) => T | Promise<T>, options?: LockOptions,
+  ): Promise<LockAttempt<T>>;
+  /**
+   * Like `acquire`, but resolves to `null` at once if the lock is not free.
+   * ```js
+   * const lock = await etcd.tryAcquire('edit', { value: 'ann', ttl: 300 });
+   * if (!lock) console.log((await etcd.holder('edit'))?.value, 'is editing');
+   * ```
+   */
+  tryAcquire(name: string, options?: LockOptions): Promise<Lock | null>;
+  /** The key of a lock's holder, with the `value` that it has given; `null` if the lock is free. */
+  holder(name: string, options?: CallOptions): Promise<KeyValue | null>;
+  /** Takes up a lock by its ID, and renews it once. One that is not held fails with the code 5. */
+  resumeLock(name: string, id: string, options?: CallOptions): Promise<Lock>;
   /**
    * Takes part in an election, and waits until this client is the leader.
    * ```js
@@ -749,75 +815,6 @@ export interface Lock {
   release(): Promise<void>;
 }
 
-/**
- * What `open` and `connect` return: a `Client` with counters, presence, and locks that outlive it.
- * @group Clients
- */
-export interface ExtendedClient extends Client {
-  /**
-   * Adds to a counter in decimal text, which begins at 0, and returns the sum. It is applied at most
-   * once. A value that is no whole number fails with the code 9, and a sum beyond
-   * `Number.MAX_SAFE_INTEGER` with 11.
-   * ```js
-   * const hits = await etcd.increment('hits', { ttl: 60 });
-   * ```
-   */
-  increment(key: Data, options?: IncrementOptions): Promise<number>;
-  /**
-   * Deletes a key, and returns its value to at most one caller; `undefined` if there is none. Without
-   * `bytes`, a value that is not text in UTF-8 is a `TypeError`, whose field `bytes` has it.
-   * ```js
-   * const user = await etcd.take('login/7f3a');
-   * ```
-   */
-  take<B = false, V = ValueOf<B>>(
-    key: Data, options?: TakeOptions<B & boolean, V>,
-  ): Promise<Given<V> | undefined>;
-  /**
-   * Puts a key that lasts as long as this client, and puts it again whenever it is lost. It keeps the
-   * process alive. Resolves when the key is there.
-   * ```js
-   * const presence = await etcd.present('online/ann', 'here');
-   * await presence.leave();
-   * ```
-   */
-  present<V>(key: Data, value: V, options: PresenceOptions<V> & { as: ValueType<V> }): Promise<Presence>;
-  present(key: Data, value: Data, options?: PresenceOptions): Promise<Presence>;
-  /** Takes up a lease by its ID, and renews it. One that has ended fails with the code 5. */
-  resumeLease(id: string, options?: ResumeOptions): Promise<Lease>;
-  /**
-   * Waits for a lock, in one queue with `lock`, and leaves it to the caller to release it.
-   * ```js
-   * const lock = await etcd.acquire('edit', { ttl: 300 });
-   * await etcd.txn({ if: [lock.held], then: [{ put: ['page', 'text'] }] });
-   * await lock.release();
-   * ```
-   */
-  acquire(name: string, options?: LockOptions): Promise<Lock>;
-  /**
-   * Like `lock`, but runs the work only if the lock is free, and never waits for it.
-   * ```js
-   * const { acquired } = await etcd.tryLock('nightly', () => etcd.put('report', 'done'));
-   * ```
-   */
-  tryLock<T>(
-    name: string, work: (held: Held) => T | Promise<T>, options?: LockOptions,
-  ): Promise<LockAttempt<T>>;
-  /**
-   * Like `acquire`, but resolves to `null` at once if the lock is not free.
-   * ```js
-   * const lock = await etcd.tryAcquire('edit', { value: 'ann', ttl: 300 });
-   * if (!lock) console.log((await etcd.holder('edit'))?.value, 'is editing');
-   * ```
-   */
-  tryAcquire(name: string, options?: LockOptions): Promise<Lock | null>;
-  /** The key of a lock's holder, with the `value` that it has given; `null` if the lock is free. */
-  holder(name: string, options?: CallOptions): Promise<KeyValue | null>;
-  /** Takes up a lock by its ID, and renews it once. One that is not held fails with the code 5. */
-  resumeLock(name: string, id: string, options?: CallOptions): Promise<Lock>;
-  namespace(prefix: Data): ExtendedClient;
-}
-
 /** The options of `open`. */
 export interface OpenOptions {
   /** The number of members, from 1 to 9; by default 1. */
@@ -827,11 +824,15 @@ export interface OpenOptions {
    * private file system. By default the data is in memory, and is lost with `close()`.
    */
   dir?: string;
+  /** In a browser: whether a database asks for persistent storage at its first write; by default true. */
+  persist?: boolean;
   /**
    * An invitation link, as `invite` creates it. Instead of a new cluster, this runs one member of
-   * the inviting cluster. With a directory, the link is needed at every start.
+   * the inviting cluster. With a directory, the link is needed at every start. A function that returns a
+   * link is called only when the member needs an invitation: at its first start, and after the cluster has
+   * removed it.
    */
-  join?: string;
+  join?: string | (() => string | Promise<string>);
   /**
    * With `dir` and `join`: whether a member that has a complete copy opens without waiting for its
    * cluster; by default false. Serializable reads and `live` answer from the copy. Other calls wait while
@@ -889,15 +890,6 @@ export interface OpenOptions {
   token?: string;
 }
 
-/** The options of `open`, where `join` may also be a function. */
-export type JoinedOptions = Omit<OpenOptions, 'join'> & {
-  /**
-   * An invitation link, or a function that returns one. It is called only when the member needs an
-   * invitation: at its first start, and after the cluster has removed it.
-   */
-  join?: string | (() => string | Promise<string>);
-};
-
 /**
  * Removes the member of `open({ join })` from its cluster, deletes its copy, and ends its clients in all
  * tabs. Without the cluster it fails, and deletes nothing.
@@ -928,6 +920,7 @@ export interface ArchiveOptions {
   restore?: boolean | number | bigint | string | Date;
 }
 
+/** The options of `connect`. */
 export interface ConnectOptions {
   /** The user, if the cluster has users. `http://USER:PASSWORD@HOST` does the same. */
   user?: string;
@@ -935,9 +928,19 @@ export interface ConnectOptions {
   password?: string;
   /**
    * A token that is sent as `Authorization: Bearer TOKEN`, for a proxy, or for etcd instead of a
-   * password.
+   * password. It may be a function that returns one.
    */
-  token?: string;
+  token?: string | TokenSource | SessionTokenSource;
+  /**
+   * Whether to use one WebSocket to a store whose `serveApi` has the option `socket`. With `true` the
+   * first call tries it. By default a page uses it once a response has offered it.
+   */
+  socket?: boolean;
+  /**
+   * For a page that writes as its user types: uses the socket, shows own writes at once in `live`,
+   * keeps writes while it is offline, and paces them at a token's rate. By default false.
+   */
+  interactive?: boolean;
   /** Additional headers for all requests. */
   headers?: Headers | Record<string, string> | [string, string][];
   /** A replacement for the platform's `fetch`. */
@@ -957,7 +960,7 @@ export type TokenSource = () => string | PromiseLike<string>;
 export type SessionTokenSource = () => string | null | PromiseLike<string | null>;
 
 /** The credentials of a user, as `connect` takes them. They are empty if the server goes by a cookie. */
-export type User = Pick<ExtendedConnectOptions<SessionTokenSource>, 'token' | 'user' | 'password' | 'headers'>;
+export type User = Pick<ConnectOptions, 'token' | 'user' | 'password' | 'headers'>;
 
 /**
  * Changes the user of a client that `connect` has returned, or logs out with `null`. Unanswered
@@ -969,24 +972,6 @@ export type User = Pick<ExtendedConnectOptions<SessionTokenSource>, 'token' | 'u
  */
 export function setUser(etcd: Client, user: User | null): void;
 
-/** The options of `connect`. */
-export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<ConnectOptions, 'token'> {
-  /** A token that is sent as `Authorization: Bearer TOKEN`, or a function that returns one. */
-  token?: string | Source;
-  /**
-   * Whether to use one WebSocket to a store whose `serveApi` has the option `socket`. With `true` the
-   * first call tries it. By default a page uses it once a response has offered it.
-   */
-  socket?: boolean;
-  /**
-   * For a page that writes as its user types: uses the socket, shows own writes at once in `live`,
-   * keeps writes while it is offline, and paces them at a token's rate. By default false.
-   */
-  interactive?: boolean;
-}
-
-// With `M`, a replacement of these functions may still return a plain `Client`.
-
 /**
  * Starts a cluster in this process. Resolves when it accepts writes. It keeps all history until you call
  * `compact`.
@@ -994,13 +979,11 @@ export interface ExtendedConnectOptions<Source = TokenSource> extends Omit<Conne
  * const etcd = await open({ members: 3 });
  * ```
  */
-export function open<M extends 'open' = never, J extends 'open' = any>(
-  options?: WiderInCall<J, OpenOptions, JoinedOptions>,
-): Promise<ExtendedClient | IfOpen<M, Client>>;
+export function open(options?: OpenOptions): Promise<Client>;
 
 /** The options of `openStore`. */
 export interface OpenStoreOptions
-  extends Pick<OpenOptions, 'quotaBytes' | 'user' | 'password' | 'token' | 'wasm' | 'thread'> {
+  extends Pick<OpenOptions, 'persist' | 'quotaBytes' | 'user' | 'password' | 'token' | 'wasm' | 'thread'> {
   /** The directory, as for `open`. */
   dir: string;
   /**
@@ -1015,14 +998,12 @@ export interface OpenStoreOptions
 }
 
 /** The client of `openStore`. Writes go on while its streams are read. */
-export interface LocalStoreClient extends ExtendedClient {
+export interface LocalStoreClient extends Client {
   /** Reads etcd's backup file: all keys with their history, leases and users. */
-  backup<M extends 'open' = never>(options?: CallOptions): Promise<ByteStream<M>>;
+  backup(options?: CallOptions): Promise<ReadableStream<OwnBytes>>;
   /** Reads the keys of the current revision as lines of JSON, which the web UI imports. */
-  export<M extends 'open' = never>(options?: ExportOptions): Promise<ByteStream<M>>;
+  export(options?: ExportOptions): Promise<ReadableStream<OwnBytes>>;
 }
-
-export type ByteStream<M extends 'open'> = ReadableStream<OwnBytes | IfOpen<M, Uint8Array>>;
 
 /** The options of `export`. */
 export interface ExportOptions extends CallOptions {
@@ -1055,9 +1036,7 @@ export function restoreStore(options: RestoreStoreOptions): Promise<void>;
  * const etcd = await openStore({ dir: 'data', history: '7d' });
  * ```
  */
-export function openStore<M extends 'open' = never>(
-  options: OpenStoreOptions,
-): Promise<LocalStoreClient | IfOpen<M, ExtendedClient>>;
+export function openStore(options: OpenStoreOptions): Promise<LocalStoreClient>;
 
 /** In a browser: deletes a directory. Its clients in all tabs then fail with `Code.DataLoss`. */
 export function deleteDirectory(dir: string): Promise<void>;
@@ -1070,12 +1049,7 @@ export function persistStorage(): Promise<boolean>;
  * If there are several addresses, they must belong to one cluster, and the client uses one that it
  * can reach.
  */
-export function connect<M extends 'open' = never>(
-  urls: string | string[],
-): ExtendedClient | IfOpen<M, Client>;
-export function connect<M extends 'open' = never>(
-  urls: string | string[], options?: ExtendedConnectOptions<IfCalled<M, SessionTokenSource>>,
-): ExtendedClient | IfOpen<M, Client>;
+export function connect(urls: string | string[], options?: ConnectOptions): Client;
 
 /** A clock that advances only on request. */
 export class Clock {

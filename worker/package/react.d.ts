@@ -6,17 +6,26 @@
  * @module kvorum/react
  */
 
-import type { Client, Data, KeyValue, LiveOptions, Returned, Shown } from './index.js';
+import type { Client, Data, KeyValue, LiveOptions, Returned, ValueType } from './index.js';
 
 /**
  * Returns the current pairs, as in `etcd.live(key, options)`, and `undefined` before they are read.
  * On a server and during hydration it returns `initial`. An error that ends the updates goes to
  * `onEnd`, or else to the nearest error boundary. Any other goes to `onError`.
  */
+export function useLive<V>(
+  etcd: Client | null | undefined, key: Data,
+  options: LiveOptions<false, V> & { as: ValueType<V>; initial: readonly unknown[] },
+): readonly KeyValue<string, V>[];
+export function useLive<V>(
+  etcd: Client | null | undefined, key: Data,
+  options: LiveOptions<false, V> & { as: ValueType<V> },
+): readonly KeyValue<string, V>[] | undefined;
 export function useLive<B extends boolean = false, V = Returned<B>>(
   etcd: Client | null | undefined, key: Data,
-  options: LiveOptions<B, V> & { initial: readonly KeyValue<Shown<B>, V>[] },
-): readonly KeyValue<Shown<B>, V>[];
+  options: LiveOptions<B, V> & { initial: readonly unknown[] },
+): readonly KeyValue<Returned<B>, V>[];
 export function useLive<B extends boolean = false, V = Returned<B>>(
-  etcd: Client | null | undefined, key: Data, options?: LiveOptions<B, V>,
-): readonly KeyValue<Shown<B>, V>[] | undefined;
+  etcd: Client | null | undefined, key: Data,
+  options?: LiveOptions<B, V>,
+): readonly KeyValue<Returned<B>, V>[] | undefined;

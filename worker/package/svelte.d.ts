@@ -6,7 +6,7 @@
  * @module kvorum/svelte
  */
 
-import type { Client, Data, KeyValue, LiveOptions, Returned, Shown } from './index.js';
+import type { Client, Data, KeyValue, LiveOptions, Returned, ValueType } from './index.js';
 
 /** A store of Svelte. */
 export interface Store<T> {
@@ -17,10 +17,19 @@ export interface Store<T> {
  * The current pairs as a store, as in `etcd.live(key, options)`, and `undefined` before they are
  * read. On a server and before the first read they are `initial`.
  */
+export function live<V>(
+  etcd: Client | null | undefined, key: Data,
+  options: LiveOptions<false, V> & { as: ValueType<V>; initial: readonly unknown[] },
+): Store<readonly KeyValue<string, V>[]>;
+export function live<V>(
+  etcd: Client | null | undefined, key: Data,
+  options: LiveOptions<false, V> & { as: ValueType<V> },
+): Store<readonly KeyValue<string, V>[] | undefined>;
 export function live<B extends boolean = false, V = Returned<B>>(
   etcd: Client | null | undefined, key: Data,
-  options: LiveOptions<B, V> & { initial: readonly KeyValue<Shown<B>, V>[] },
-): Store<readonly KeyValue<Shown<B>, V>[]>;
+  options: LiveOptions<B, V> & { initial: readonly unknown[] },
+): Store<readonly KeyValue<Returned<B>, V>[]>;
 export function live<B extends boolean = false, V = Returned<B>>(
-  etcd: Client | null | undefined, key: Data, options?: LiveOptions<B, V>,
-): Store<readonly KeyValue<Shown<B>, V>[] | undefined>;
+  etcd: Client | null | undefined, key: Data,
+  options?: LiveOptions<B, V>,
+): Store<readonly KeyValue<Returned<B>, V>[] | undefined>;

@@ -11,7 +11,7 @@
 
 /// <reference lib="esnext.disposable" />
 
-import type { Client, Clock, Data, ExtendedClient, IfOpen, Lease, OpenOptions, OwnBytes } from './index.js';
+import type { Client, Clock, Data, Lease, OpenOptions, OwnBytes } from './index.js';
 
 export { Clock } from './index.js';
 
@@ -99,14 +99,15 @@ export interface TestCluster extends AsyncDisposable {
   recover(): Promise<void>;
   /**
    * Ends a lease as if it had not been renewed, and deletes its keys. A string is its id in decimal, or
-   * in hexadecimal as etcdctl prints it.
+   * in hexadecimal as etcdctl prints it. `any` picks a lease, with keys if there is one, and `holder` that of a lock.
    */
-  expireLease(lease: Lease | string | bigint | number): Promise<void>;
+  expireLease(lease: Lease | 'any' | 'holder' | (string & {}) | bigint | number): Promise<void>;
   /**
    * Makes two revisions that no watch sees, and compacts them with all history, so that every open
-   * watch at the majority ends as compacted. Resolves with the revision of the compaction.
+   * watch at the majority ends as compacted. Resolves with the revision of the compaction. With
+   * `heldMs`, the open watches first get no events for this time.
    */
-  compact(): Promise<number>;
+  compact(heldMs?: number): Promise<number>;
   /** Ends the tokens of all users, who have to log in again. */
   endTokens(): Promise<void>;
   /** Breaks the connections of the clients of all members, or of one. */
@@ -119,27 +120,6 @@ export interface TestCluster extends AsyncDisposable {
    * client with `etcdserver: request timed out`. Up to 1,000 answers can wait to be lost.
    */
   loseAnswer(key: Data): Promise<void>;
-
-  /** Returns the data of all members, for the option `state`. The cluster goes on. */
-  save<M extends 'open' = never>(): Promise<OwnBytes | IfOpen<M, Uint8Array>>;
-  /** Ends all members and clients. */
-  close(): Promise<void>;
-}
-
-export interface ExtendedTestMember extends TestMember {
-  readonly client: ExtendedClient;
-}
-
-/** A `TestCluster` whose clients are extended. */
-export interface ExtendedTestCluster extends TestCluster {
-  readonly client: ExtendedClient;
-  readonly members: readonly ExtendedTestMember[];
-  connect(options?: TestClientOptions): ExtendedClient;
-  member(member: MemberName): Promise<ExtendedTestMember>;
-}
-
-/** What `cluster` returns: an `ExtendedTestCluster` with all faults of `kvorum test`. */
-export interface FullTestCluster extends ExtendedTestCluster {
   /**
    * Causes a fault by its words, as `kvorum ctl fault` does: `fault('crash leader')`. Resolves with the
    * names of the members that it has picked. Its errors are those of that command, too.
@@ -154,10 +134,9 @@ export interface FullTestCluster extends ExtendedTestCluster {
   cutClient(client?: Client | string): Promise<void>;
   /** As `loseAnswer`, for the next write of any key. */
   loseNextAnswer(): Promise<void>;
-  /** As `compact()`, after the open watches have got no events for this time. */
-  compact(heldMs?: number): Promise<number>;
-  /** Also takes `any`, for a lease with keys if there is one, and `holder`, for that of a lock. */
-  expireLease(lease: Lease | 'any' | 'holder' | (string & {}) | bigint | number): Promise<void>;
+
+  /** Returns the data of all members, for the option `state`. The cluster goes on. */
+  save(): Promise<OwnBytes>;
   /** Restarts all members with the data of the last `save`, or else of the start. Revisions go back. */
   rewind(): Promise<void>;
   /**
@@ -165,9 +144,9 @@ export interface FullTestCluster extends ExtendedTestCluster {
    * fired, and the signs that a client has mishandled one. It is empty if there are none.
    */
   report(): string;
+  /** Ends all members and clients. */
+  close(): Promise<void>;
 }
 
 /** Starts a cluster for a test. Resolves when all members serve. */
-export function cluster<M extends 'open' = never>(
-  options?: ClusterOptions,
-): Promise<FullTestCluster | IfOpen<M, TestCluster>>;
+export function cluster(options?: ClusterOptions): Promise<TestCluster>;

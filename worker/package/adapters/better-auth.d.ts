@@ -6,7 +6,7 @@
  * @module kvorum/better-auth
  */
 
-import type { ExtendedClient } from '../index.js';
+import type { Client } from '../index.js';
 
 /** What Better Auth takes as its option `secondaryStorage`. Times are in seconds. */
 export interface SecondaryStorage {
@@ -19,9 +19,7 @@ export interface SecondaryStorage {
 
 /** Spreads the keys over this many `stores`, from 1 to 256. Another number finds other keys. */
 export function secondaryStorage(
-  storeAt: (index: number) => ExtendedClient, options: { stores: number; prefix?: string },
+  storeAt: (index: number) => Client, options: { stores: number; prefix?: string },
 ): SecondaryStorage;
-/** This overload takes no call. It lets a wrapper of this function pass its arguments on. @hidden */
-export function secondaryStorage(etcd: any, options: never): SecondaryStorage;
 /** Keeps Better Auth's sessions, codes and rate limits below `prefix`; by default `auth/`. */
-export function secondaryStorage(etcd: ExtendedClient, options?: { prefix?: string }): SecondaryStorage;
+export function secondaryStorage(etcd: Client, options?: { prefix?: string }): SecondaryStorage;

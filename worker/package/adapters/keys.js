@@ -5,7 +5,7 @@ import { Code } from '../client/error.js';
 import { CHECKED_LATER, TEXT } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 
-/** @typedef {import('../index.js').ExtendedClient} Client */
+/** @typedef {import('../index.js').Client} Client */
 /** @typedef {Client | ((index: number) => Client)} Clients */
 
 /** A call for all keys makes a request to each store. */

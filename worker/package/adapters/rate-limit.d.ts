@@ -6,7 +6,7 @@
  * @module kvorum/rate-limit
  */
 
-import type { ExtendedClient } from '../index.js';
+import type { Client } from '../index.js';
 
 export interface Hits {
   totalHits: number;
@@ -28,12 +28,10 @@ export interface RateLimitStore {
 
 /** Spreads the counters over this many `stores`, from 1 to 256. Another number finds other counters. */
 export function rateLimitStore(
-  storeAt: (index: number) => ExtendedClient, options: { stores: number; prefix?: string },
+  storeAt: (index: number) => Client, options: { stores: number; prefix?: string },
 ): RateLimitStore;
-/** This overload takes no call. It lets a wrapper of this function pass its arguments on. @hidden */
-export function rateLimitStore(etcd: any, options: never): RateLimitStore;
 /**
  * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same prefix and the same
  * `windowMs` share their counters.
  */
-export function rateLimitStore(etcd: ExtendedClient, options?: { prefix?: string }): RateLimitStore;
+export function rateLimitStore(etcd: Client, options?: { prefix?: string }): RateLimitStore;

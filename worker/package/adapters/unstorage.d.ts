@@ -6,7 +6,7 @@
  * @module kvorum/unstorage
  */
 
-import type { Data, ExtendedClient } from '../index.js';
+import type { Data, Client } from '../index.js';
 
 export interface DriverOptions {
   /** What all keys begin with; by default `storage/`. `clear()` deletes all keys below it. */
@@ -23,7 +23,7 @@ export interface Driver {
   flags: { ttl: boolean };
   options: DriverOptions;
   /** The client; with several stores, that of the first. */
-  getInstance(): ExtendedClient;
+  getInstance(): Client;
   hasItem(key: string): Promise<boolean>;
   getItem(key: string): Promise<string | null>;
   getItemRaw(key: string): Promise<Uint8Array | null>;
@@ -41,9 +41,7 @@ export interface Driver {
 
 /** Spreads the items over this many `stores`, from 1 to 256. Another number finds other items. */
 export function driver(
-  storeAt: (index: number) => ExtendedClient, options: DriverOptions & { stores: number },
+  storeAt: (index: number) => Client, options: DriverOptions & { stores: number },
 ): Driver;
-/** This overload takes no call. It lets a wrapper of this function pass its arguments on. @hidden */
-export function driver(etcd: any, options: never): Driver;
 /** A driver for `createStorage({ driver })` or `mount`. */
-export function driver(etcd: ExtendedClient, options?: DriverOptions): Driver;
+export function driver(etcd: Client, options?: DriverOptions): Driver;

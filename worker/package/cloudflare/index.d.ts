@@ -15,20 +15,15 @@
 
 import { DurableObject } from 'cloudflare:workers';
 
-import type { ByteStream, CallOptions, Client, ExportOptions, ExtendedClient, IfOpen, OwnBytes } from '../index.js';
+import type { CallOptions, Client, ExportOptions, OwnBytes } from '../index.js';
 
 export { Code, EtcdError, json, number } from '../index.js';
 export type {
-  AnswerOptions, CallOptions, Client, Condition, Data, DeleteOptions, DeleteResponse, GetOptions,
-  GetResponse, Held, KeysOptions, KeyValue, Leadership, Lease, LeaseOptions, Listing, ListOptions,
-  Live, LiveOptions, Operation, PutOptions, PutResponse, QueueOptions, Status, Stm,
-  StmPutOptions, Txn, TxnResponse, ValueType, Watch, WatchEvent, WatchOptions,
-} from '../index.js';
-export type {
-  ErrorKind, ExportOptions,
-} from '../index.js';
-export type {
-  ExtendedClient, IncrementOptions, Lock, Presence, PresenceOptions, ResumeOptions, TakeOptions,
+  AnswerOptions, CallOptions, Client, Condition, Data, DeleteOptions, DeleteResponse, ErrorKind,
+  ExportOptions, GetOptions, GetResponse, Held, IncrementOptions, KeysOptions, KeyValue, Leadership, Lease,
+  LeaseOptions, Listing, ListOptions, Live, LiveOptions, Lock, LockAttempt, LockOptions, Operation, Presence,
+  PresenceOptions, PutOptions, PutResponse, QueueOptions, ResumeOptions, Status, Stm, StmGetOptions,
+  StmPutOptions, TakeOptions, Txn, TxnResponse, ValueType, Watch, WatchEvent, WatchOptions,
 } from '../index.js';
 
 /** The binding of `Store`, or of a subclass. */
@@ -160,11 +155,11 @@ export interface Placement {
  */
 export interface StoreClient extends Client {
   /** Reads etcd's backup file: all keys with their history, leases and users. */
-  backup<M extends 'open' = never>(options?: CallOptions): Promise<ByteStream<M>>;
+  backup(options?: CallOptions): Promise<ReadableStream<OwnBytes>>;
   /** Replaces all data by that of a backup file. If the file is refused, nothing changes. */
   restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView, options?: ReplaceOptions): Promise<Restored>;
   /** Reads the keys of the current revision as lines of JSON, which the web UI imports. */
-  export<M extends 'open' = never>(options?: ExportOptions): Promise<ByteStream<M>>;
+  export(options?: ExportOptions): Promise<ReadableStream<OwnBytes>>;
   /** Uploads all changes to the archive now. */
   archive(): Promise<{ revision: number }>;
   /**
@@ -179,16 +174,10 @@ export interface StoreClient extends Client {
   destroy(options?: ReplaceOptions): Promise<any>;
 }
 
-/**
- * What `store` returns: a `StoreClient` with counters, presence, and locks that outlive a request.
- * @group Clients
- */
-export interface ExtendedStoreClient extends ExtendedClient, Omit<StoreClient, keyof Client> {}
-
 /** The client of the store with this name, which its first write or watch creates. */
-export function store<M extends 'open' = never>(
+export function store(
   stores: Stores, name: string, options?: Placement & { user?: string; password?: string },
-): ExtendedStoreClient | IfOpen<M, StoreClient>;
+): StoreClient;
 
 /**
  * The client of a store for the methods of its own class: `ownStore(this)`. It needs no RPC. `name`
@@ -196,7 +185,7 @@ export function store<M extends 'open' = never>(
  */
 export function ownStore(
   object: Store<any>, options?: { name?: string; user?: string; password?: string },
-): ExtendedStoreClient;
+): StoreClient;
 
 /** `write` includes `read`, leases, locks and elections. `admin` is all of etcd's API, and has no prefix. */
 export type Access = 'read' | 'write' | 'admin';

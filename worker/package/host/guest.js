@@ -85,7 +85,7 @@ function refusalError(reason) {
  * Wraps the function `join` of one client. After a failure it repeats that error for a growing time,
  * because the function may ask its user, and a shared directory tries a failed start again.
  *
- * @param {import('../index.js').JoinedOptions['join']} join
+ * @param {import('../index.js').OpenOptions['join']} join
  */
 export function paced(join, now = REAL_TIME.now) {
   if (typeof join !== 'function') return join;
@@ -137,7 +137,7 @@ export class Guest {
   /** @type {(() => void) | undefined} */
   #release;
 
-  /** @param {Platform} platform @param {import('../index.js').JoinedOptions} options @param {string} name @param {Start} start */
+  /** @param {Platform} platform @param {import('../index.js').OpenOptions} options @param {string} name @param {Start} start */
   constructor(platform, options, name, start) {
     this.#platform = platform;
     this.#options = options;

@@ -14,7 +14,7 @@ import { Connection } from './connection.js';
 import { noLeaseId } from './refusals.js';
 import { encodeState } from './state.js';
 
-/** @typedef {import('../testing.js').FullTestCluster} Shown */
+/** @typedef {import('../testing.js').TestCluster} Shown */
 
 // A longer delay is as good as a cut.
 const DELAY_MAX_MS = 60_000;
@@ -71,7 +71,7 @@ export class TestCluster {
       seed === undefined ? seed : `${seed} ${this.#clientCount}`,
     );
     const way = loggedIn(connection, login, options.token);
-    const client = /** @type {Client & import('../index.js').ExtendedClient} */ (
+    const client = /** @type {Client & import('../index.js').Client} */ (
       new Client(way, undefined, time)
     );
     this.#clients.set(client, line);

@@ -5,7 +5,7 @@
  */
 
 import { DurableObject } from 'cloudflare:workers';
-import type { ExtendedClient } from '../../index.js';
+import type { Client } from '../../index.js';
 
 /** The variables in wrangler.jsonc, which worker/cloudflare/README.md describes. */
 export interface Env {
@@ -81,7 +81,7 @@ export interface InviteOptions {
 export function invite(request: Request, env: Env, options?: InviteOptions): Promise<string>;
 
 /** Returns a client of this Worker's cluster, for one request. If the cluster has users, name one. */
-export function client(env: Env, options?: { user?: string; password?: string }): ExtendedClient;
+export function client(env: Env, options?: { user?: string; password?: string }): Client;
 
 /** A guest of a user. */
 export interface Device {

@@ -36,7 +36,7 @@ export const store = taking('store', 3, (stores, name, options = {}) => {
 export function clientOf(stores, caller, options) {
   const remote = new Remote(stores, caller, options);
   const client = new StoreClient(remote, caller.store, checkLogin(options));
-  return /** @type {StoreClient & import('../index.js').ExtendedStoreClient} */ (client);
+  return /** @type {StoreClient & import('../index.js').StoreClient} */ (client);
 }
 
 class StoreClient extends Client {
