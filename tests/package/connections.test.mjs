@@ -104,14 +104,14 @@ scene('a lock that is lost says so, and a waiter without its key gets none', (st
     `
   const keys = async () => (await etcd.get('l/', { prefix: true, sortBy: 'create', order: 'ascend' })).kvs;
   let waiter;
-  await etcd.lock('l', async ({ key, signal }) => {
+  await assert.rejects(etcd.lock('l', async ({ key, signal }) => {
     waiter = assert.rejects(etcd.lock('l', () => assert.fail('it has no key')), /session is expired/);
     await until(async () => (await keys()).length === 2);
     await etcd.delete((await keys())[1].key);
     const lost = once(signal, 'abort');
     await etcd.delete(key);
     await lost;
-  }, { ttl: 600 });
+  }, { ttl: 600 }), { kind: 'LockLost' });
   await waiter;
 
   // A server that hangs renews nothing.

@@ -90,9 +90,7 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
   await b.put('again', '');
   await until('the watch after the restart', () => live.value.length === 5);
   await stores.client('c').put('k', '');
-  await (
-    await stores.connect('c')
-  ).lock(
+  const locked = (await stores.connect('c')).lock(
     'l',
     async ({ signal }) => {
       await until(
@@ -103,6 +101,10 @@ scene('a store is saved, restored, exported and deleted', async (stage) => {
       await until('the loss of the lock', () => signal.aborted);
     },
     { ttl: 600 },
+  );
+  await assert.rejects(
+    locked,
+    ({ kind, cause }) => kind === 'LockLost' && cause.kind === 'StoreDeleted',
   );
   await b.destroy();
   await until('the end of the live keys', () => /the store was deleted/.test(failure.message));
