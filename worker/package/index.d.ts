@@ -983,7 +983,7 @@ export function open(options?: OpenOptions): Promise<Client>;
 
 /** The options of `openStore`. */
 export interface OpenStoreOptions
-  extends Pick<OpenOptions, 'persist' | 'quotaBytes' | 'user' | 'password' | 'token' | 'wasm' | 'thread'> {
+  extends Pick<OpenOptions, 'persist' | 'quotaBytes' | 'user' | 'password' | 'token' | 'wasm' | 'thread' | 'threads'> {
   /** The directory, as for `open`. */
   dir: string;
   /**

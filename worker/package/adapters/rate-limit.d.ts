@@ -18,7 +18,7 @@ export interface Hits {
 export interface RateLimitStore {
   localKeys: boolean;
   prefix: string;
-  init(limiter: { windowMs: number }): void;
+  init(limiter: { windowMs: number; limit?: unknown }): void;
   get(key: string): Promise<Hits | undefined>;
   increment(key: string): Promise<Hits>;
   decrement(key: string): Promise<void>;
@@ -31,7 +31,7 @@ export function rateLimitStore(
   storeAt: (index: number) => Client, options: { stores: number; prefix?: string },
 ): RateLimitStore;
 /**
- * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same prefix and the same
- * `windowMs` share their counters.
+ * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same `prefix` and `windowMs` share
+ * their counters. Without a `prefix`, they also need the same `limit` for that.
  */
 export function rateLimitStore(etcd: Client, options?: { prefix?: string }): RateLimitStore;

@@ -50,7 +50,9 @@ export interface Stream {
 
 /** The write that a call belongs to. */
 export interface OwnWrite {
-  readonly kind: string;
+  readonly kind?: string;
+  /** The user of a guest when the write was called. It is never sent as another one. */
+  readonly author?: string;
   /** A transport may set this. It fails the call if it was never sent, and returns whether it has. */
   withdraw?: () => boolean;
 }

@@ -162,7 +162,7 @@ export class Guest {
 
   /** @type {Way['call']} */
   call(path, request, signal, token, write) {
-    if (path !== LEAVE) return this.#call(path, request, signal, token, Object(write).author);
+    if (path !== LEAVE) return this.#call(path, request, signal, token, write?.author);
     // The clients of `listen` send only bytes or text.
     if (!Object(request).leaves) return Promise.reject(new EtcdError(Code.NotFound, 'Not Found'));
     return (this.#leaving ??= this.#leave());

@@ -141,7 +141,7 @@ export class SharedDirectory {
     let abort = () => {};
     const answer = new Promise((hear, lost) => {
       const { end } = this.#request(
-        { path, request, token, author: Object(write).author },
+        { path, request, token, author: write?.author },
         { hear, lost },
       );
       abort = () => {

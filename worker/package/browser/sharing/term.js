@@ -74,7 +74,7 @@ export class Term {
           request,
           canceled.signal,
           token,
-          author === undefined ? undefined : Object({ author }),
+          author === undefined ? undefined : { author },
         )
         .finally(async () => {
           if (!(await this.#parts.storage.recent())) throw lostError(this.#parts.dir);

@@ -57,6 +57,8 @@ export class Member extends DurableObject<Env> {
   fetch(request: Request): Promise<Response>;
   /** Keeps the object running, and compacts its history. */
   alarm(): Promise<void>;
+  /** Returns a file with the keys that a replica's reload has deleted. It needs no login. */
+  deletedKeys(file: string): Promise<Response>;
 }
 
 /** The options of `invite`. */
@@ -100,9 +102,10 @@ export function users(env: Env): Promise<Map<string | null, Device[]>>;
 /**
  * Removes all guests of a user, or with `null` those without one, and returns them. It also revokes all
  * open invitations, because each member knows them. Refuse the user further invitations first,
- * or a page joins again.
+ * or a page joins again. It then fails with `FailedPrecondition` if members without a user are left, other
+ * than those whose names are in `keep`.
  */
-export function removeUser(env: Env, user: string | null): Promise<Device[]>;
+export function removeUser(env: Env, user: string | null, options?: { keep?: string[] }): Promise<Device[]>;
 
 /** Serves etcd's JSON API, `/health`, `/version`, the sockets of guests, and the web UI. */
 declare const worker: { fetch(request: Request, env: Env): Promise<Response> };

@@ -28,7 +28,7 @@ export class StoreWay {
     if (waits(path)) return this.#wait(path, request, signal, user);
     const body = JSON.stringify(request);
     if (body.length > REQUEST_BYTES) throw tooLarge();
-    const answered = write
+    const answered = write?.kind
       ? this.#remote.write(write.kind, 'kvorumCall', [path, body], { user })
       : this.#remote.call('kvorumCall', [path, body, { range: Object(request)[PROTOBUF] }], user);
     const answer = answered.then((given) => Object(given).bytes ?? resultOf(given));
