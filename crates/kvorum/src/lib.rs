@@ -45,7 +45,6 @@ mod resume;
 mod server;
 mod services;
 pub mod testing;
-mod text;
 mod transport;
 
 #[doc(hidden)]

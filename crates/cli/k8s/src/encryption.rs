@@ -41,13 +41,12 @@ pub(crate) fn keys(config: &[u8]) -> Result<Vec<Key>, String> {
     if config.len() > CONFIG_BYTES {
         return Err("it has more than 1 MiB, so it is no EncryptionConfiguration".into());
     }
-    // The keys are in ASCII. Dropping other bytes reads UTF-16, and skips a byte order mark.
-    let text: Vec<u8> = config.iter().copied().filter(|byte| (1..0x80).contains(byte)).collect();
-    if text.iter().filter(|byte| b"[{".contains(byte)).count() > BRACKETS_MAX {
+    let text = text_file::decode(config).map_err(|why| why.to_string())?;
+    if text.matches(['[', '{']).count() > BRACKETS_MAX {
         return Err("it is nested too deeply".into());
     }
-    let text = text.trim_ascii_end().strip_suffix(b"\n---").unwrap_or(&text);
-    let parsed = serde_json::from_slice(text).or_else(|_| serde_yaml_ng::from_slice(text));
+    let text = text.trim_ascii_end().strip_suffix("\n---").unwrap_or(&text);
+    let parsed = serde_json::from_str(text).or_else(|_| serde_yaml_ng::from_str(text));
     let config: Value = parsed.map_err(|error| match error.location() {
         Some(at) => format!("it is neither YAML nor JSON: see line {}", at.line()),
         None => "it is not one document of YAML or JSON".to_owned(),

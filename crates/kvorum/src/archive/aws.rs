@@ -131,11 +131,12 @@ impl Profile {
         ] {
             let at_home = || Some(PathBuf::from(variable("HOME")?).join(".aws").join(file));
             let Some(path) = variable(name).map(PathBuf::from).or_else(at_home) else { continue };
-            let text = match std::fs::read_to_string(&path) {
+            let bytes = match std::fs::read(&path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                text => text.map_err(|error| with_hint(error, "LoadCredential=")),
+                bytes => bytes.map_err(|error| with_hint(error, "LoadCredential=")),
             };
-            let text = text.with_context(|| format!("cannot read {}", path.display()))?;
+            let context = || format!("cannot read {}", path.display());
+            let text = text_file::decode(&bytes.with_context(context)?).with_context(context)?;
             for wanted in sections.iter().filter(|name| **name != "default" || self.0 == "default")
             {
                 settings.extend(section(&text, wanted));
@@ -161,7 +162,7 @@ impl CredentialProvider for Profile {
 /// The settings in one section of an INI file, without those that are nested in another setting.
 fn section(text: &str, wanted: &str) -> BTreeMap<String, String> {
     let (mut settings, mut is_within, mut parent_indent) = (BTreeMap::new(), false, None);
-    for line in text.trim_start_matches('\u{feff}').lines() {
+    for line in text.lines() {
         let (indent, line) = (line.len() - line.trim_start().len(), line.trim());
         if let Some((name, _)) = line.strip_prefix('[').and_then(|line| line.split_once(']')) {
             is_within = name.split_whitespace().eq(wanted.split_whitespace());

@@ -59,7 +59,7 @@ impl Plans {
             let mut bytes = Vec::new();
             std::fs::File::open(path)?.take(FILE_BYTES + 1).read_to_end(&mut bytes)?;
             ensure!(bytes.len() as u64 <= FILE_BYTES, "it has more than {FILE_BYTES} bytes");
-            parse(&crate::text::decode(&bytes).map_err(|reason| anyhow!(reason))?)
+            parse(&text_file::decode(&bytes)?)
         };
         read().map(Self::Recorded).with_context(|| format!("cannot replay {}", path.display()))
     }

@@ -183,7 +183,8 @@ async fn a_profile_a_ca_bundle_and_a_proxy_are_used() {
         "[profile p]\nendpoint_url = https://127.0.0.1:{}\n[profile sso]\nsso_session = s\n",
         server::free_port()
     );
-    let keys = format!("[p]\naws_access_key_id = somebody\naws_secret_access_key = {SECRET}\n");
+    let keys =
+        format!("\u{feff}[p]\naws_access_key_id = somebody\naws_secret_access_key = {SECRET}\n");
     let env = [
         ("AWS_CONFIG_FILE", file("config", &config)),
         ("AWS_SHARED_CREDENTIALS_FILE", file("credentials", &keys)),

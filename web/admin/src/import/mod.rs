@@ -14,6 +14,7 @@ use api::limits::REQUEST_BYTES;
 use kvorum_web::cluster::rules::name;
 use kvorum_web::data::rules::export::{Reader, Writer};
 use kvorum_web::shared::rules::{bytes, text};
+use text_file::NotText;
 use wasm_bindgen::prelude::*;
 
 /// The keys that a preview shows.
@@ -131,20 +132,25 @@ fn quoted(name: &[u8]) -> String {
 fn read(name: &str, file: &[u8]) -> Result<Found, String> {
     if backup::has_bbolt_magic(file) {
         return Err("it is a backup. Use Look inside, or Restore".into());
+    } else if let [0x1f, 0x8b, ..] | [b'P', b'K', 3, 4, ..] = file {
+        return Err("unpack it first".into());
     }
     // The last suffix that is known counts, as in `a.properties.example`.
     let name = name.to_ascii_lowercase();
     let suffixes = || name.split('.').skip(1);
     let suffix =
         suffixes().filter(|suffix| SUFFIXES.split(' ').any(|known| known == *suffix)).last();
-    let (text, is_env) = (decode(file), suffixes().any(|suffix| suffix == "env"));
-    if text.is_err() && suffix == Some("properties") {
+    let (text, is_env) = (text_file::decode(file), suffixes().any(|suffix| suffix == "env"));
+    if suffix == Some("properties")
+        && matches!(text, Err(NotText::Malformed { encoding: "UTF-8", .. }))
+        && !file.starts_with("\u{feff}".as_bytes())
+    {
         let text: String = file.iter().copied().map(char::from).collect();
         let mut found = properties::read(&text.replace("\r\n", "\n").replace('\r', "\n"))?;
         found.warn("It is not in UTF-8, and was read as Latin-1.".into());
         return Ok(found);
     }
-    let text = text?.replace("\r\n", "\n").replace('\r', "\n");
+    let text = text.map_err(|why| why.to_string())?.replace("\r\n", "\n").replace('\r', "\n");
     let start = text.trim_start();
     let yaml = || tree::read("YAML", yaml::parse(&text)?, false);
     match suffix.unwrap_or_default() {
@@ -190,23 +196,6 @@ fn has_sections(text: &str) -> bool {
 fn is_table(text: &str) -> bool {
     let first = text.trim_start().lines().next().unwrap_or_default();
     first.contains([',', ';', '\t']) && !first.contains(':') && !first.starts_with(['#', '-'])
-}
-
-/// Decodes UTF-8, or UTF-16, in which PowerShell saves the output of a program.
-fn decode(file: &[u8]) -> Result<String, String> {
-    let wide = |unit: fn([u8; 2]) -> u16| {
-        let (units, rest) = file.as_chunks();
-        let units: Vec<u16> = units.iter().copied().map(unit).collect();
-        String::from_utf16(&units).ok().filter(|_| rest.is_empty())
-    };
-    let text = match file {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => wide(u16::from_be_bytes),
-        [0x1f, 0x8b, ..] | [b'P', b'K', 3, 4, ..] => return Err("unpack it first".into()),
-        _ => String::from_utf8(file.into()).ok(),
-    };
-    let text = text.ok_or("it is not text in UTF-8 or UTF-16. Save it as UTF-8")?;
-    Ok(text.trim_start_matches('\u{feff}').into())
 }
 
 // proptest does not build for wasm.

@@ -95,6 +95,7 @@ fn an_unusable_configuration_is_explained_without_its_secret() {
         (yaml.replace("secret: ", "secret: _"), "not in base64"),
         (yaml.replace("  secret: ", "    secret:"), "key number 1 of secretbox is missing"),
         (yaml.replace("secretbox", "kms"), "KMS"),
+        (yaml.replace("secret: ", "secret: \0"), "NUL character"),
         ("kind: Pod".into(), "no EncryptionConfiguration"),
     ] {
         let why = Reader::with_keys(config.as_bytes()).err().unwrap();

@@ -29,12 +29,13 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gateway", &["api"]),
     ("callers", &["api", "gateway", "recipes"]),
     ("musl-mem", &[]),
+    ("text-file", &[]),
     ("units", &[]),
-    ("k8s", &["api"]),
+    ("k8s", &["api", "text-file"]),
     ("kubernetes", &["api", "client", "k8s", "units"]),
     ("usage", &["api", "backup", "k8s", "units"]),
     ("port", &["api", "backup"]),
-    ("admin", &["api", "backup", "k8s", "port", "units", "unpack", "usage", "web"]),
+    ("admin", &["api", "backup", "k8s", "port", "text-file", "units", "unpack", "usage", "web"]),
     ("ctl", &["api", "backup", "client", "gateway", "k8s", "recipes", "units", "usage"]),
     (
         "kvorum",
@@ -58,6 +59,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "relay",
             "sidecar",
             "storage",
+            "text-file",
             "units",
             "unpack",
         ],
@@ -146,6 +148,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("raft-proto", &["node"]),
     ("redb", &["storage"]),
     ("fs4", &["storage"]),
+    ("encoding_rs", &["text-file"]),
     (
         "prost",
         &[

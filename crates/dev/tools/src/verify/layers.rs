@@ -12,7 +12,6 @@ use crate::root;
 /// The modules, the lowest first.
 const LAYERS: &[&str] = &[
     "fuzz_harness",
-    "text",
     "file_modes",
     "files",
     "flags",

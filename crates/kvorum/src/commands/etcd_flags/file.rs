@@ -7,8 +7,6 @@ use std::io::Read as _;
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 
-use crate::text::decode;
-
 /// The size of a file. etcd's sample, with all its comments, has 5 KB.
 const FILE_BYTES: usize = 1024 * 1024;
 /// The number of `[` and `{` in a file. It bounds their nesting without parsing: the YAML parser
@@ -79,7 +77,7 @@ fn read_text(path: &str) -> Result<String, String> {
     if bytes.len() > FILE_BYTES {
         return Err(format!("it has more than {FILE_BYTES} bytes"));
     }
-    let text = decode(&bytes)?;
+    let text = text_file::decode(&bytes).map_err(|why| why.to_string())?;
     if text.matches(['[', '{']).count() > BRACKETS {
         return Err(format!("it is nested too deeply: it has more than {BRACKETS} `[` and `{{`"));
     }

@@ -8,10 +8,10 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use text_file::decode;
 
 use super::certificate::Certificate;
 use crate::files::read_setting;
-use crate::text::decode;
 
 /// The first byte of certificates and keys in DER.
 const DER_SEQUENCE: u8 = 0x30;
@@ -124,7 +124,10 @@ fn describe_content(text: &[u8], command: &str) -> String {
             "it is in DER; `openssl {command} -inform der -in FILE -out NEW` makes PEM"
         );
     }
-    let text = String::from_utf8_lossy(text);
+    let text = match decode(text) {
+        Ok(text) => text,
+        Err(why) => return why.to_string(),
+    };
     let kinds = text.lines().filter_map(|line| line.strip_prefix(BEGIN));
     let kinds: Vec<&str> = kinds.map(|kind| kind.trim_end().trim_end_matches('-')).collect();
     match &*kinds {

@@ -398,6 +398,7 @@ fn errors_name_the_problem_with_a_file() {
     let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\n-----END ENCRYPTED PRIVATE KEY-----\n";
     for (certificate, key, expected) in [
         ("".as_bytes(), &*key, "own.pem holds no certificate in PEM: it is empty"),
+        (b"-\0-\0", &key, "UTF-16 without a byte order mark"),
         (b"x", &key, "own.pem holds no certificate in PEM: there is no line -----BEGIN"),
         (&der, &key, "own.pem holds no certificate in PEM: it is in DER"),
         (key.as_bytes(), &cert, "own.pem holds no certificate in PEM: it has PRIVATE KEY"),
