@@ -2,15 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use ctl::Target;
-use http::header::{HOST, PROXY_AUTHORIZATION};
-use http::{HeaderValue, Uri};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::rt::TokioIo;
+use futures_util::future::BoxFuture;
+use http::Uri;
+use http::header::PROXY_AUTHORIZATION;
+use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::{Connected, Connection};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
@@ -18,8 +24,9 @@ use object_store::client::{
 };
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
+use tower::{Service, ServiceExt as _, service_fn};
 
-use super::proxy::{Proxies, Proxy};
+use super::proxy::Proxies;
 use crate::grpc_client::address::{Address, connect};
 use crate::transport::tls::Stream;
 
@@ -29,24 +36,21 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The slowest upload that does not time out.
 const MIN_UPLOAD_BYTES_PER_MS: u64 = 100;
 
-/// A client with a connection pool for each host. Its clones share the pools.
+/// A client with a connection pool. Its clones share the pool.
 #[derive(Clone)]
 pub(super) struct Connector {
-    /// The file with the CA certificates; without one, those of the system are used.
-    authority: Option<String>,
+    client: Client<Dialer, HttpRequestBody>,
     proxies: Arc<Proxies>,
-    hosts: Arc<Mutex<BTreeMap<String, Host>>>,
 }
 
-struct Host {
-    route: Route,
-    idle: Vec<SendRequest<HttpRequestBody>>,
-}
-
-#[derive(Clone)]
-struct Route {
-    address: Address,
-    proxy: Option<(Address, Proxy)>,
+impl Connector {
+    pub(super) fn new(authority: Option<String>, proxies: Proxies) -> Self {
+        let proxies = Arc::new(proxies);
+        let dialer = Dialer { authority, proxies: proxies.clone(), addresses: Arc::default() };
+        let client =
+            Client::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(dialer);
+        Self { client, proxies }
+    }
 }
 
 impl HttpConnector for Connector {
@@ -61,128 +65,26 @@ impl std::fmt::Debug for Connector {
     }
 }
 
-impl Connector {
-    pub(super) fn new(authority: Option<String>, proxies: Proxies) -> Self {
-        Self { authority, proxies: Arc::new(proxies), hosts: Arc::default() }
-    }
-
-    fn hosts(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Host>> {
-        self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    async fn connection(
-        &self,
-        url: &str,
-        proxy: Option<Proxy>,
-    ) -> Result<SendRequest<HttpRequestBody>, HttpError> {
-        let route = {
-            let mut hosts = self.hosts();
-            if !hosts.contains_key(url) {
-                let proxy = proxy.map(|proxy| self.address(&proxy.url).map(|at| (at, proxy)));
-                let route = Route { address: self.address(url)?, proxy: proxy.transpose()? };
-                hosts.insert(url.to_owned(), Host { route, idle: Vec::new() });
-            }
-            let host = hosts.get_mut(url).expect("inserted above");
-            while let Some(idle) = host.idle.pop() {
-                if idle.is_ready() {
-                    return Ok(idle);
-                }
-            }
-            host.route.clone()
-        };
-        let via = route.proxy.iter().map(|(_, proxy)| format!(" through the proxy {}", proxy.url));
-        let via: String = via.collect();
-        let stream = timeout(CONNECT_TIMEOUT, route.connect()).await;
-        let stream = stream.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        let stream = stream.map_err(|error| {
-            let why = format!("cannot connect to {url}{via}: {error}");
-            match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-                Some(rustls::Error::InvalidCertificate(_)) => failed(
-                    HttpErrorKind::Unknown,
-                    format!("{why}; install the system's CA certificates, or set AWS_CA_BUNDLE"),
-                ),
-                _ => failed(HttpErrorKind::Connect, why),
-            }
-        })?;
-        let result = handshake(stream).await;
-        let (sender, connection) =
-            result.map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?;
-        // Drive the connection. Its error can be ignored, because the request then fails too.
-        tokio::spawn(async { drop(connection.await) });
-        Ok(sender)
-    }
-
-    /// The address of `http://HOST` or `https://HOST:PORT`.
-    fn address(&self, url: &str) -> Result<Address, HttpError> {
-        let port = match (url.rsplit_once(':'), url.starts_with("https:")) {
-            (Some((_, port)), _) if port.parse::<u16>().is_ok() => "",
-            (_, true) => ":443",
-            (_, false) => ":80",
-        };
-        let target = Target { authority: self.authority.clone(), ..Target::default() };
-        let address = Address::parse(&format!("{url}{port}"), &target);
-        let mut address = address.map_err(|why| failed(HttpErrorKind::Unknown, why))?;
-        if let Address::Tcp { tls: Some((_, config)), .. } = &mut address {
-            Arc::make_mut(config).alpn_protocols = vec![b"http/1.1".into()];
-        }
-        Ok(address)
-    }
-}
-
-impl Route {
-    /// Connects to the host. Through a proxy, TLS needs a tunnel, and plain requests do not.
-    async fn connect(self) -> io::Result<TokioIo<Box<dyn Stream>>> {
-        let Some((at, proxy)) = self.proxy else { return connect(self.address).await };
-        let mut stream = connect(at).await?.into_inner();
-        if let Address::Tcp { address, tls: Some((name, config)) } = self.address {
-            proxy.tunnel(&mut stream, &address).await?;
-            stream = Box::new(TlsConnector::from(config).connect(name, stream).await?);
-        }
-        Ok(TokioIo::new(stream))
-    }
-}
-
 #[async_trait]
 impl HttpService for Connector {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let uri = request.uri().clone();
-        let host = uri.authority().map(ToString::to_string).unwrap_or_default();
-        let url = format!("{}://{host}", uri.scheme_str().unwrap_or("https"));
-        if !request.headers().contains_key(HOST) {
-            let host = HeaderValue::from_str(&host);
-            request.headers_mut().insert(HOST, host.expect("an authority is a valid header"));
-        }
         let proxy = self.proxies.to(&uri).map_err(|why| failed(HttpErrorKind::Unknown, why))?;
-        match proxy.as_ref().filter(|_| url.starts_with("http:")) {
-            // The request keeps its whole URL, by which the proxy forwards it.
-            Some(Proxy { authorization: Some(login), .. }) => {
-                let login = HeaderValue::from_str(login).expect("base64 is a valid header");
-                request.headers_mut().insert(PROXY_AUTHORIZATION, login);
-            }
-            Some(_) => {}
-            None => {
-                let path = uri.path_and_query().map_or("/", |path| path.as_str());
-                *request.uri_mut() = path.parse::<Uri>().expect("a path is a valid URI");
-            }
+        // Within a tunnel, the login would reach the bucket.
+        if uri.scheme_str() == Some("http")
+            && let Some(login) = proxy.as_ref().and_then(|proxy| proxy.basic_auth())
+        {
+            request.headers_mut().insert(PROXY_AUTHORIZATION, login.clone());
         }
-        let mut connection = self.connection(&url, proxy).await?;
         let upload_time =
             Duration::from_millis(request.body().content_length() as u64 / MIN_UPLOAD_BYTES_PER_MS);
-        let response =
-            timeout(RESPONSE_TIMEOUT + upload_time, connection.send_request(request)).await;
+        let response = timeout(RESPONSE_TIMEOUT + upload_time, self.client.request(request)).await;
         let response =
             response.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?;
-        let response =
-            response.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
-        let client = self.clone();
-        tokio::spawn(async move {
-            // Return the connection to the pool once the response has been read.
-            if connection.ready().await.is_ok()
-                && let Some(host) = client.hosts().get_mut(&url)
-            {
-                host.idle.push(connection);
-            }
-        });
+        let response = response.map_err(|error| {
+            let via = proxy.map(|proxy| format!(" through the proxy {}", origin(proxy.uri())));
+            explain(error, &(origin(&uri) + &via.unwrap_or_default()))
+        })?;
         let to_http_error = |error| HttpError::new(HttpErrorKind::Interrupted, error);
         Ok(response.map(|body| {
             HttpResponseBody::new(http_body_util::BodyExt::map_err(body, to_http_error))
@@ -190,6 +92,180 @@ impl HttpService for Connector {
     }
 }
 
+/// Names the causes of an error. `object_store` repeats no request whose error is `Unknown`.
+fn explain(error: hyper_util::client::legacy::Error, route: &str) -> HttpError {
+    let (is_connect, error) = (error.is_connect(), anyhow::Error::new(error));
+    if !is_connect {
+        return failed(HttpErrorKind::Interrupted, format!("{error:#}"));
+    }
+    let causes: Vec<String> = error.chain().skip(1).map(ToString::to_string).collect();
+    let why = format!("cannot connect to {route}: {}", causes.join(": "));
+    for cause in error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()) {
+        let tls = cause.get_ref().and_then(|inner| inner.downcast_ref());
+        if let Some(rustls::Error::InvalidCertificate(_)) = tls {
+            let advice = "install the system's CA certificates, or set AWS_CA_BUNDLE";
+            return failed(HttpErrorKind::Unknown, format!("{why}; {advice}"));
+        } else if cause.kind() == io::ErrorKind::InvalidInput {
+            return failed(HttpErrorKind::Unknown, why);
+        }
+    }
+    failed(HttpErrorKind::Connect, why)
+}
+
 fn failed(kind: HttpErrorKind, why: String) -> HttpError {
     HttpError::new(kind, io::Error::other(why))
+}
+
+/// `SCHEME://HOST:PORT` of a URL.
+fn origin(url: &Uri) -> String {
+    let scheme = url.scheme_str().unwrap_or("https");
+    let port = url.port_u16().unwrap_or(if scheme == "http" { 80 } else { 443 });
+    format!("{scheme}://{}:{port}", url.host().unwrap_or_default())
+}
+
+/// Opens the connections of the pool.
+#[derive(Clone)]
+struct Dialer {
+    /// The file with the CA certificates; without one, those of the system are used.
+    authority: Option<String>,
+    proxies: Arc<Proxies>,
+    /// The addresses by their origins, so that the CA certificates are read once for each.
+    addresses: Arc<Mutex<BTreeMap<String, Address>>>,
+}
+
+impl Dialer {
+    /// Connects to a host. Through a proxy, TLS needs a tunnel, and plain requests do not.
+    async fn dial(self, url: Uri) -> io::Result<Socket> {
+        let address = self.address(&url)?;
+        let Some(proxy) = self.proxies.to(&url).map_err(io::Error::other)? else {
+            return Ok(Socket { stream: connect(address).await?, is_proxy: false });
+        };
+        let at = self.address(proxy.uri())?;
+        let Address::Tcp { tls: Some((name, config)), .. } = address else {
+            return Ok(Socket { stream: connect(at).await?, is_proxy: true });
+        };
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), service_fn(move |_| connect(at.clone())));
+        if let Some(login) = proxy.basic_auth() {
+            tunnel = tunnel.with_auth(login.clone());
+        }
+        let stream = tunnel.oneshot(url).await.map_err(io::Error::other)?;
+        let stream = TlsConnector::from(config).connect(name, stream.into_inner()).await?;
+        Ok(Socket { stream: TokioIo::new(Box::new(stream)), is_proxy: false })
+    }
+
+    fn address(&self, url: &Uri) -> io::Result<Address> {
+        let origin = origin(url);
+        let mut addresses = self.addresses.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = addresses.get(&origin) {
+            return Ok(known.clone());
+        }
+        let target = Target { authority: self.authority.clone(), ..Target::default() };
+        let address = Address::parse(&origin, &target);
+        let mut address =
+            address.map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
+        if let Address::Tcp { tls: Some((_, config)), .. } = &mut address {
+            Arc::make_mut(config).alpn_protocols = vec![b"http/1.1".into()];
+        }
+        addresses.insert(origin, address.clone());
+        Ok(address)
+    }
+}
+
+impl Service<Uri> for Dialer {
+    type Response = Socket;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Socket>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, url: Uri) -> Self::Future {
+        let socket = self.clone().dial(url);
+        Box::pin(async { timeout(CONNECT_TIMEOUT, socket).await? })
+    }
+}
+
+struct Socket {
+    stream: TokioIo<Box<dyn Stream>>,
+    /// Whether a proxy reads the requests, which then keep their whole URL.
+    is_proxy: bool,
+}
+
+impl Connection for Socket {
+    fn connected(&self) -> Connected {
+        Connected::new().proxy(self.is_proxy)
+    }
+}
+
+impl Read for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl Write for Socket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// Gets a URL through a proxy that refuses all. Returns what it has read, and the result.
+    async fn through_proxy(url: &str) -> (String, Result<HttpResponse, HttpError>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let proxy = format!("a:b@{}", listener.local_addr().expect("an address"));
+        let variable = |name: &str| (name == "ALL_PROXY").then(|| proxy.clone());
+        let client = Connector::new(None, Proxies::new(variable, std::iter::empty()));
+        let refuse = async {
+            let (mut stream, mut head) = (listener.accept().await?.0, String::new());
+            while !head.ends_with("\r\n\r\n") {
+                head.push(stream.read_u8().await?.into());
+            }
+            stream.write_all(b"HTTP/1.1 407 No\r\nContent-Length: 0\r\n\r\n").await?;
+            io::Result::Ok(head)
+        };
+        let request = http::Request::get(url).body(HttpRequestBody::empty()).expect("a request");
+        let (head, response) = tokio::join!(refuse, client.call(request));
+        (head.expect("a request arrives"), response)
+    }
+
+    #[tokio::test]
+    async fn a_plain_request_reaches_the_proxy_with_its_url_and_the_login() {
+        let (head, response) = through_proxy("http://bucket.invalid/a?b").await;
+        assert!(head.starts_with("GET http://bucket.invalid/a?b HTTP/1.1\r\n"), "{head}");
+        assert!(head.contains("proxy-authorization: Basic YTpi\r\n"), "{head}");
+        assert_eq!(response.expect("an answer").status(), 407);
+    }
+
+    #[tokio::test]
+    async fn a_refused_tunnel_is_explained() {
+        let (head, response) = through_proxy("https://bucket.invalid/a").await;
+        assert!(head.starts_with("CONNECT bucket.invalid:443 "), "{head}");
+        let why = response.expect_err("there is no tunnel").to_string();
+        assert!(why.contains("through the proxy http://127.0.0.1:"), "{why}");
+        assert!(why.ends_with("proxy authorization required"), "{why}");
+    }
 }
