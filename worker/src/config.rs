@@ -237,7 +237,7 @@ fn random() -> Result<u64, String> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// The random bytes for a handshake. They come from the platform even if the options have a seed.
+/// The random bytes for secrets. They come from the platform even if the options have a seed.
 fn random_bytes() -> [u8; 32] {
     let mut bytes = [0; 32];
     getrandom::getrandom(&mut bytes).expect("the platform gives random bytes");

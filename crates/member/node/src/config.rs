@@ -132,8 +132,8 @@ impl Default for MembershipConfig {
 /// Settings for the logins of users.
 #[derive(Clone)]
 pub struct Logins {
-    /// The seed for tokens and password salts. The host draws it at random for each boot, and keeps
-    /// it secret.
+    /// The seed for the private key of a member that has none yet. The host draws it at random for
+    /// each boot, and keeps it secret.
     pub secret: u128,
     /// The cost of bcrypt for a new password (`--bcrypt-cost`). Each increment doubles the time.
     pub bcrypt_cost: u32,

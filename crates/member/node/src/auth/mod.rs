@@ -24,5 +24,5 @@ pub(crate) use access::{AuthInfo, LeaseKeys};
 pub use passwords::Hashing;
 pub(crate) use passwords::{PasswordRequest, Passwords, has_password};
 pub use tokens::SignedTokens;
-pub(crate) use tokens::{SecretRng, Tokens};
+pub(crate) use tokens::{Tokens, token_prefix};
 pub(crate) use users::Users;

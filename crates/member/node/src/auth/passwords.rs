@@ -9,6 +9,7 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use api::noise::Entropy;
 use api::session::Request;
 use api::{Error, Result, limits};
 use base64::Engine;
@@ -17,7 +18,7 @@ use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use blowfish::Blowfish;
 use litemap::LiteMap;
 
-use super::{AuthInfo, SecretRng};
+use super::AuthInfo;
 use crate::clients::caller::Caller;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
@@ -27,7 +28,7 @@ pub(crate) const COSTS: RangeInclusive<u32> = 4..=31;
 
 /// The number of bytes of a password that bcrypt uses.
 const PASSWORD_BYTES: usize = 72;
-pub(super) const SALT_BYTES: usize = 16;
+const SALT_BYTES: usize = 16;
 /// The number of bytes in a bcrypt hash: the last of 24 is left out.
 const HASH_BYTES: usize = 23;
 /// The fixed plaintext that bcrypt encrypts.
@@ -140,7 +141,7 @@ impl Passwords {
     pub(crate) fn begin(
         &mut self,
         waiting: PasswordRequest,
-        secret: &mut SecretRng,
+        entropy: &Entropy,
         cost: u32,
     ) -> Result<Hashing> {
         if self.waiting.len() >= limits::PASSWORDS_IN_FLIGHT {
@@ -158,7 +159,7 @@ impl Passwords {
         let (cost, salt) = match stored {
             // A login fails if the user's password was removed: there is no hash to parse.
             Some(stored) => parse_hash(stored).ok_or(Error::AuthFailed)?,
-            None => (cost, secret.salt()),
+            None => (cost, entropy.bytes().as_chunks().0[0]),
         };
         self.last_id += 1;
         let hashing = Hashing::new(self.last_id, password, salt, cost);

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use api::cluster::Invitation;
-use api::{Bytes, Result};
-use sha2::{Digest, Sha256};
+use api::Result;
+use api::noise::Entropy;
 
 use super::AuthInfo;
-use super::passwords::SALT_BYTES;
 use crate::local::clock::Time;
 
 /// Creates and verifies tokens that contain their user, such as JWTs. The host implements this,
@@ -23,50 +21,13 @@ pub trait SignedTokens: Send + Sync {
     fn read(&self, token: &str) -> Option<(String, u64)>;
 }
 
-/// A generator of unpredictable values: tokens, invitation keys, password salts and ids of backups.
-#[derive(Clone)]
-pub(crate) struct SecretRng {
-    seed: u128,
-    count: u64,
-}
-
-impl SecretRng {
-    /// The host must draw `seed` at random and keep it secret.
-    pub(crate) fn new(seed: u128) -> Self {
-        Self { seed, count: 0 }
-    }
-
-    fn next(&mut self) -> [u8; 32] {
-        self.count += 1;
-        let mut hash = Sha256::new();
-        hash.update(self.seed.to_le_bytes());
-        hash.update(self.count.to_le_bytes());
-        hash.finalize().into()
-    }
-
-    pub(super) fn salt(&mut self) -> [u8; SALT_BYTES] {
-        let mut salt = [0; SALT_BYTES];
-        salt.copy_from_slice(&self.next()[..SALT_BYTES]);
-        salt
-    }
-
-    pub(crate) fn invitation(&mut self) -> Bytes {
-        Bytes::copy_from_slice(&self.next()[..Invitation::KEY_BYTES])
-    }
-
-    pub(crate) fn backup_id(&mut self) -> u64 {
-        u64::from_le_bytes(self.next().as_chunks().0[0])
-    }
-
-    /// The random prefix of a token: 16 letters, as in etcd.
-    pub(crate) fn token_prefix(&mut self) -> String {
-        let pairs = self.next();
-        let letter = |pair: &[u8; 2]| {
-            let number = u16::from_le_bytes(*pair) % 52;
-            char::from(if number < 26 { b'a' } else { b'A' - 26 } + number as u8)
-        };
-        pairs.as_chunks().0.iter().map(letter).collect()
-    }
+/// The random prefix of a token: 16 letters, as in etcd.
+pub(crate) fn token_prefix(entropy: &Entropy) -> String {
+    let letter = |pair: &[u8; 2]| {
+        let number = u16::from_le_bytes(*pair) % 52;
+        char::from(if number < 26 { b'a' } else { b'A' - 26 } + number as u8)
+    };
+    entropy.bytes().as_chunks().0.iter().map(letter).collect()
 }
 
 /// etcd's "simple" tokens: random strings that each member maps to their users. Also knows which
@@ -186,10 +147,10 @@ mod tests {
 
     #[test]
     fn tokens_consist_of_letters_and_differ() {
-        let mut secret = SecretRng::new(7);
-        let (one, other) = (secret.token_prefix(), secret.token_prefix());
+        let entropy = Entropy::seeded(7);
+        let (one, other) = (token_prefix(&entropy), token_prefix(&entropy));
         assert!(one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_alphabetic()), "{one}");
         assert_ne!(one, other);
-        assert_ne!(SecretRng::new(8).token_prefix(), one);
+        assert_ne!(token_prefix(&Entropy::seeded(8)), one);
     }
 }

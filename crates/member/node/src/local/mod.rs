@@ -17,7 +17,6 @@ use api::identity::RaftId;
 use api::report::{MemberReport, Role};
 use api::session::{Answer, Response, ServerMessage};
 
-use crate::auth::SecretRng;
 use crate::clients::caller::Caller;
 use crate::clients::header_fields::HeaderFields;
 use crate::clients::sessions::Sessions;
@@ -45,7 +44,6 @@ pub(crate) struct Local {
     pub(crate) phase: Phase,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
-    pub(crate) secret: SecretRng,
     pub(crate) peers: Peers,
     pub(crate) sessions: Sessions,
     pub(crate) sidecar: Sidecar,

@@ -34,7 +34,6 @@ use wal::Recovered;
 
 pub use self::flush::FinalFlush;
 pub use self::initial_check::InitialCheck;
-use crate::auth::SecretRng;
 use crate::clients::caller::Origin;
 use crate::clients::sessions::Sessions;
 use crate::clients::sidecar::{self, Sidecar};
@@ -176,7 +175,6 @@ impl Node {
         let mut outbox = Outbox::new(recovered.next);
         outbox.record_identity(records, OnDurable::Start);
         let local = Local {
-            secret: SecretRng::new(config.logins.secret),
             sidecar: Sidecar::new(SidecarTasks::default(), &config.token),
             config,
             identity,

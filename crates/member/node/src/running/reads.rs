@@ -193,7 +193,7 @@ impl Reader<'_> {
             }
             let revisions = (store.revision(), store.compact_revision());
             let backup =
-                backups.begin(self.local.secret.backup_id(), revisions, self.local.now())?;
+                backups.begin(self.local.config.entropy.number(), revisions, self.local.now())?;
             return Ok(HistoryPartRequest { backup, ..<_>::default() });
         }
         if part.backup != 0 {

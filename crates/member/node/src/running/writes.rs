@@ -10,7 +10,7 @@ use api::{Code, Error, Result};
 
 use super::space::Disk;
 use super::{deletions, quota};
-use crate::auth::{AuthInfo, Hashing, PasswordRequest};
+use crate::auth::{AuthInfo, Hashing, PasswordRequest, token_prefix};
 use crate::clients::caller::{Caller, Origin};
 use crate::clients::waiting::{Until, Waiting};
 use crate::consensus::raft_node::RaftNode;
@@ -108,7 +108,7 @@ impl Writer<'_> {
         }
         let (waiting, cost) =
             (PasswordRequest { caller, request, auth }, self.local.config.logins.bcrypt_cost);
-        let hashing = self.waiting.passwords.begin(waiting, &mut self.local.secret, cost)?;
+        let hashing = self.waiting.passwords.begin(waiting, &self.local.config.entropy, cost)?;
         self.local.outbox.push(Output::Hash(hashing));
         Ok(())
     }
@@ -118,7 +118,7 @@ impl Writer<'_> {
         let Some((waiting, result)) = self.waiting.passwords.end(hashing) else { return };
         let PasswordRequest { caller, mut request, auth } = waiting;
         if let Request::Authenticate(login) = &mut request {
-            login.simple_token = self.local.secret.token_prefix();
+            login.simple_token = token_prefix(&self.local.config.entropy);
         }
         if let Err(error) = result.and_then(|()| self.submit_write(caller, request, auth)) {
             self.waiting.answer(self.local, self.state, self.raft, caller, Err(error));
@@ -166,7 +166,8 @@ impl Writer<'_> {
     /// Generates the key of an invitation, unless the client has set one.
     fn complete_invitation(&mut self, invitation: &mut Invitation) {
         if invitation.key.len() != Invitation::KEY_BYTES {
-            invitation.key = self.local.secret.invitation();
+            invitation.key =
+                self.local.config.entropy.bytes()[..Invitation::KEY_BYTES].to_vec().into();
             if self.state.rules(&self.local.identity).has_keys {
                 invitation.key = Invitation::marked(&invitation.key);
             }
