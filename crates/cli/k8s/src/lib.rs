@@ -17,7 +17,6 @@ mod consequences;
 mod convert;
 mod encode;
 mod encryption;
-mod floats;
 mod jsonpath;
 mod keys;
 mod manifest;

@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
+use crate::convert;
 use crate::protobuf::{Decoder, Fields};
 use crate::table::{self, Field, Presence, Shape, Type};
-use crate::{convert, floats};
 
 pub(crate) const PROTOBUF: &[u8] = b"k8s\0";
 /// The beginning of an encrypted value, which `PROVIDER:VERSION:KEY:` follows.
@@ -88,7 +88,7 @@ impl Object {
                 if decoder.is_exhausted() { Unreadable::TooLarge } else { Unreadable::Damaged }
             })?)
         } else {
-            floats::parse(value).ok_or(Unreadable::Foreign)?
+            serde_json::from_slice(value).map_err(|_| Unreadable::Foreign)?
         };
         let Decoder { unknown_fields, is_undecoded, .. } = decoder;
         Ok(Self { unknown_fields, is_undecoded, ..Self::from_json(json, revision)? })

@@ -7,7 +7,7 @@ use prost::encoding::decode_varint;
 use serde_json::{Map, Value};
 
 use crate::table::{self, Field, Presence, Shape, Type};
-use crate::{floats, time};
+use crate::time;
 
 /// The beginning of the name of a field that the table lacks. No real field has a space.
 pub(crate) const UNKNOWN: &str = "field ";
@@ -201,7 +201,7 @@ impl Decoder {
             Type::IntOrString => fields()?.text(3)?.into(),
             Type::Json => match fields()?.bytes(1)? {
                 [] => Value::Null,
-                json => floats::parse(json)?,
+                json => serde_json::from_slice(json).ok()?,
             },
             Type::Strings => self.list(Type::String, fields()?.all(1))?,
             Type::Message(_) if self.depth == DEPTH_MAX => return None,

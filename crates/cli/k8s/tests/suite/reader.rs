@@ -116,6 +116,14 @@ fn yaml_and_cbor_are_read_as_json() {
 }
 
 #[test]
+fn fractions_keep_their_last_digit() {
+    let data = "[0.9154780303837551,-123456789.12345679,1]";
+    let json = format!(r#"{{"apiVersion":"v1","kind":"S","metadata":{{}},"data":{data}}}"#);
+    let object = Reader::default().read(ETCD_KEY, json.as_bytes(), 0).unwrap();
+    assert_eq!(object.json["data"].to_string(), data);
+}
+
+#[test]
 fn the_name_of_a_key_may_end_with_a_time() {
     for name in ["aescbckey-2026-03-01T10:11:12Z", "aescbckey-2026-03-01T10:11:12+02:00"] {
         for (provider, base64) in ENCRYPTED {
