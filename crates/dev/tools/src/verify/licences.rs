@@ -1,7 +1,8 @@
 //! Checks that the licences of all dependencies permit their use in a product under Apache-2.0.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use cargo_metadata::Metadata;
+use spdx::{Expression, ParseError, ParseMode};
 
 use super::fail_if_any;
 
@@ -37,56 +38,12 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
 }
 
 /// Whether an expression such as `(MIT OR GPL-3.0) AND Zlib` can be satisfied.
-fn allowed(expression: &str) -> Result<bool> {
+fn allowed(expression: &str) -> Result<bool, ParseError> {
     // Older crates write `/` for OR.
-    let spaced = expression.replace('/', " OR ").replace('(', " ( ").replace(')', " ) ");
-    let tokens: Vec<&str> = spaced.split_whitespace().collect();
-    let mut cursor = 0;
-    let result = eval_or(&tokens, &mut cursor)?;
-    if cursor != tokens.len() {
-        bail!("`{expression}` is not a licence expression");
-    }
-    Ok(result)
-}
-
-/// Evaluates `TERM OR TERM …`.
-fn eval_or(tokens: &[&str], cursor: &mut usize) -> Result<bool> {
-    let mut result = eval_and(tokens, cursor)?;
-    while tokens.get(*cursor) == Some(&"OR") {
-        *cursor += 1;
-        result |= eval_and(tokens, cursor)?;
-    }
-    Ok(result)
-}
-
-/// Evaluates `ATOM AND ATOM …`, which binds more tightly than `OR`.
-fn eval_and(tokens: &[&str], cursor: &mut usize) -> Result<bool> {
-    let mut result = eval_atom(tokens, cursor)?;
-    while tokens.get(*cursor) == Some(&"AND") {
-        *cursor += 1;
-        result &= eval_atom(tokens, cursor)?;
-    }
-    Ok(result)
-}
-
-/// Evaluates `( EXPRESSION )`, `NAME` or `NAME WITH EXCEPTION`.
-fn eval_atom(tokens: &[&str], cursor: &mut usize) -> Result<bool> {
-    let Some(token) = tokens.get(*cursor) else { bail!("a licence expression ends too early") };
-    *cursor += 1;
-    if *token == "(" {
-        let result = eval_or(tokens, cursor)?;
-        if tokens.get(*cursor) != Some(&")") {
-            bail!("a parenthesis of a licence expression is not closed");
-        }
-        *cursor += 1;
-        return Ok(result);
-    }
-    if tokens.get(*cursor) == Some(&"WITH") {
-        let name = tokens.get(*cursor..*cursor + 2).unwrap_or_default().join(" ");
-        *cursor += 2;
-        return Ok(ALLOWED.contains(&format!("{token} {name}").as_str()));
-    }
-    Ok(ALLOWED.contains(token))
+    let mode =
+        ParseMode { allow_slash_as_or_operator: true, allow_deprecated: true, ..ParseMode::STRICT };
+    let expression = Expression::parse_mode(expression, mode)?;
+    Ok(expression.evaluate(|licence| ALLOWED.contains(&licence.to_string().as_str())))
 }
 
 #[cfg(test)]
@@ -104,8 +61,12 @@ mod tests {
         ] {
             assert!(allowed(good).unwrap(), "{good}");
         }
-        for bad in ["GPL-3.0", "MIT AND GPL-3.0", "MIT AND (GPL-3.0 OR AGPL-3.0)", "GPL-3.0 WITH x"]
-        {
+        for bad in [
+            "GPL-3.0",
+            "MIT AND GPL-3.0",
+            "MIT AND (GPL-3.0 OR AGPL-3.0)",
+            "MIT WITH LLVM-exception",
+        ] {
             assert!(!allowed(bad).unwrap(), "{bad}");
         }
         assert!(allowed("(MIT").is_err() && allowed("MIT MIT").is_err() && allowed("").is_err());
