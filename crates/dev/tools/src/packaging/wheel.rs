@@ -3,14 +3,15 @@
 //! The format is that of Python's specification "Binary distribution format".
 
 use std::fs;
-use std::io::Write as _;
+use std::io::{Cursor, Write as _};
 
 use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use flate2::write::DeflateEncoder;
-use flate2::{Compression, Crc};
+use flate2::Compression;
 use sha2::{Digest as _, Sha256};
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, ZipWriter};
 
 use super::archive::Entry;
 use super::site::{Files, collect};
@@ -76,48 +77,52 @@ fn platforms() -> Vec<String> {
     }
 }
 
-/// A ZIP archive below 4 GiB, whose files all have the first date that the format can give.
+/// A ZIP archive whose files all have the first date that the format can give.
 pub(super) fn zip<'a>(
     files: impl Iterator<Item = Entry<'a>>,
     compression: Compression,
 ) -> Result<Vec<u8>> {
-    const NEEDS_VERSION: u16 = 20;
-    const MADE_ON_UNIX: u16 = 3 << 8 | NEEDS_VERSION;
-    const DEFLATED: u16 = 8;
-    const FIRST_DATE: u16 = 1 << 5 | 1;
-    let short = |numbers: &[u16]| Vec::from_iter(numbers.iter().flat_map(|n| n.to_le_bytes()));
-    let long = |numbers: &[u32]| Vec::from_iter(numbers.iter().flat_map(|n| n.to_le_bytes()));
-    let (mut archive, mut directory, mut count) = (Vec::new(), Vec::new(), 0);
+    let options = match compression.level() {
+        0 => SimpleFileOptions::DEFAULT.compression_method(CompressionMethod::Stored),
+        level => SimpleFileOptions::DEFAULT
+            .compression_method(CompressionMethod::Deflated)
+            .compression_level(Some(level.into())),
+    };
+    let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
     for Entry { path, bytes, is_executable } in files {
-        let (mut encoder, mut crc) = (DeflateEncoder::new(Vec::new(), compression), Crc::new());
-        encoder.write_all(bytes)?;
-        crc.update(bytes);
-        let packed = encoder.finish()?;
-        // Both headers of a file have these fields.
-        let fields = [
-            short(&[NEEDS_VERSION, 0, DEFLATED, 0, FIRST_DATE]),
-            long(&[crc.sum(), packed.len().try_into()?, bytes.len().try_into()?]),
-            short(&[path.len().try_into()?, 0]),
-        ]
-        .concat();
-        let mode = if is_executable { 0o100_755 } else { 0o100_644 };
-        let rest = [short(&[0, 0, 0]), long(&[mode << 16, archive.len().try_into()?])].concat();
-        directory.extend(
-            [b"PK\x01\x02", &*short(&[MADE_ON_UNIX]), &fields, &rest, path.as_bytes()].concat(),
-        );
-        archive.extend([b"PK\x03\x04", &*fields, path.as_bytes(), &packed].concat());
-        count += 1;
+        let mode = if is_executable { 0o755 } else { 0o644 };
+        archive.start_file(path, options.unix_permissions(mode))?;
+        archive.write_all(bytes)?;
     }
-    let place = long(&[directory.len().try_into()?, archive.len().try_into()?]);
-    let end = [b"PK\x05\x06", &*short(&[0, 0, count, count]), &place, &[0, 0]].concat();
-    Ok([archive, directory, end].concat())
+    Ok(archive.finish()?.into_inner())
 }
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn an_archive_has_its_modes_and_a_fixed_date() {
+        for compression in [Compression::none(), Compression::best()] {
+            let entry = |path: &str| Entry {
+                path: path.into(),
+                bytes: b"text",
+                is_executable: path == "run",
+            };
+            let bytes = zip(["run", "a/b"].map(entry).into_iter(), compression).unwrap();
+            let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).unwrap();
+            for (name, mode) in [("run", 0o100_755), ("a/b", 0o100_644)] {
+                let file = archive.by_name(name).unwrap();
+                assert_eq!(file.unix_mode(), Some(mode));
+                assert_eq!(file.last_modified().unwrap().year(), 1980);
+                assert_eq!(std::io::read_to_string(file).unwrap(), "text");
+            }
+        }
+    }
+
     #[test]
     fn a_prerelease_has_a_version_that_pip_accepts() {
         let versions = ["0.4.0", "0.4.0-dev", "0.4.0-rc.1", "0.4.0-beta.2"];
-        assert_eq!(versions.map(super::pep_440), ["0.4.0", "0.4.0.dev0", "0.4.0rc1", "0.4.0b2"]);
+        assert_eq!(versions.map(pep_440), ["0.4.0", "0.4.0.dev0", "0.4.0rc1", "0.4.0b2"]);
     }
 }
