@@ -1,6 +1,9 @@
 //! Links to a key: `#key=app/x&revision=7` at the end of the page's address.
 
 use api::Bytes;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'/');
 
 /// The fragment that opens a key, optionally at a revision.
 pub fn to(key: &[u8], revision: Option<i64>) -> String {
@@ -14,41 +17,18 @@ pub fn read(hash: &str) -> Option<(Bytes, Option<i64>)> {
         let mut pairs = hash.trim_start_matches('#').split('&').filter_map(|p| p.split_once('='));
         pairs.find(|(known, _)| *known == name).map(|(_, value)| value)
     };
-    let key = unescaped(value("key")?)?;
-    Some((key.into(), value("revision").and_then(|revision| revision.parse().ok())))
+    let key = percent_decode_str(value("key")?).collect();
+    Some((key, value("revision").and_then(|revision| revision.parse().ok())))
 }
 
 /// Percent-encodes bytes for a URL.
 pub fn escaped(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for byte in bytes {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'/' => {
-                text.push(char::from(*byte));
-            }
-            _ => text += &format!("%{byte:02X}"),
-        }
-    }
-    text
+    percent_encode(bytes, ESCAPED).collect()
 }
 
-/// Percent-decodes a text; `None` if an escape is incomplete, or the result is not UTF-8.
+/// Percent-decodes a text; `None` if the result is not UTF-8.
 pub fn unescaped_text(text: &str) -> Option<String> {
-    String::from_utf8(unescaped(text)?).ok()
-}
-
-fn unescaped(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        let length = if *first == b'%' { 3 } else { 1 };
-        bytes.push(match first {
-            b'%' => u8::from_str_radix(std::str::from_utf8(after.get(..2)?).ok()?, 16).ok()?,
-            byte => *byte,
-        });
-        rest = &rest[length..];
-    }
-    Some(bytes)
+    String::from_utf8(percent_decode_str(text).collect()).ok()
 }
 
 #[cfg(test)]
@@ -63,6 +43,8 @@ mod tests {
             assert_eq!(read(&link), Some((Bytes::copy_from_slice(key), Some(7))));
             assert_eq!(read(&to(key, None)), Some((Bytes::copy_from_slice(key), None)));
         }
-        assert_eq!((read(""), read("#key=%f"), read("#revision=7")), (None, None, None));
+        assert_eq!((read(""), read("#revision=7")), (None, None));
+        assert_eq!(read("#key=100%"), Some(("100%".into(), None)));
+        assert_eq!(escaped(b"a-_./ ~\xff"), "a-_./%20%7E%FF");
     }
 }
