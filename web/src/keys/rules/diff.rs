@@ -1,10 +1,13 @@
 //! The difference between two values, line by line.
 
+use similar::DiffTag;
+use similar::algorithms::{Capture, Replace, myers};
+
 use crate::keys::rules::json;
 use crate::shared::rules::bytes;
 
-/// The maximum number of lines per side for a line-by-line comparison. Beyond it, all lines are
-/// shown as replaced.
+/// The maximum number of lines per side for a line-by-line comparison, which may take quadratic
+/// time. Beyond it, all lines are shown as replaced.
 const LINES_MAX: usize = 1000;
 
 /// The number of equal lines around a difference.
@@ -48,35 +51,26 @@ pub fn diff(old: &[u8], new: &[u8]) -> Vec<Line> {
     collapse(lines)
 }
 
-/// Finds the longest common subsequence. All other lines are old or new.
 fn diff_lines(old: &[&str], new: &[&str]) -> Vec<Line> {
-    let (rows, columns) = (old.len(), new.len());
-    let is_long = rows > LINES_MAX || columns > LINES_MAX;
-    // The length of the longest common subsequence of `old[a..]` and `new[b..]`, for each `a` and
-    // `b`.
-    let mut common = vec![0_u16; if is_long { 0 } else { (rows + 1) * (columns + 1) }];
-    let index = |a: usize, b: usize| a * (columns + 1) + b;
-    if !is_long {
-        for (a, b) in (0..rows).rev().flat_map(|a| (0..columns).rev().map(move |b| (a, b))) {
-            common[index(a, b)] = match old[a] == new[b] {
-                true => common[index(a + 1, b + 1)] + 1,
-                false => common[index(a + 1, b)].max(common[index(a, b + 1)]),
-            };
-        }
+    let mut lines = Vec::new();
+    let mut add = |texts: &[&str], kind: fn(String) -> Line| {
+        lines.extend(texts.iter().map(|text| kind((*text).into())));
+    };
+    if old.len().max(new.len()) > LINES_MAX {
+        add(old, Line::Old);
+        add(new, Line::New);
+        return lines;
     }
-    let (mut a, mut b, mut lines) = (0, 0, Vec::new());
-    while a < rows || b < columns {
-        if a < rows && b < columns && !is_long && old[a] == new[b] {
-            lines.push(Line::Same(old[a].into()));
-            (a, b) = (a + 1, b + 1);
-        } else if a < rows
-            && (b == columns || is_long || common[index(a + 1, b)] >= common[index(a, b + 1)])
-        {
-            lines.push(Line::Old(old[a].into()));
-            a += 1;
-        } else {
-            lines.push(Line::New(new[b].into()));
-            b += 1;
+    // The library's other entry points bring heuristics, which add 6 KB more to a first visit.
+    let mut changes = Replace::new(Capture::new());
+    let Ok(()) = myers::diff_deadline_raw(&mut changes, old, 0..old.len(), new, 0..new.len(), None);
+    for change in changes.into_inner().ops() {
+        match change.as_tag_tuple() {
+            (DiffTag::Equal, same, _) => add(&old[same], Line::Same),
+            (_, removed, added) => {
+                add(&old[removed], Line::Old);
+                add(&new[added], Line::New);
+            }
         }
     }
     lines
