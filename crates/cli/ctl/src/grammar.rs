@@ -302,26 +302,13 @@ fn unknown_command(root: &'static Command, name: &str) -> String {
         format!("unknown command {} for {:?}", go::quoted(name.as_bytes()), root.name);
     let mut similar: Vec<&str> = root.commands().iter().map(|command| command.name).collect();
     similar.sort_unstable();
-    similar.retain(|other| distance(name, other) <= 2 || other.starts_with(&name.to_lowercase()));
+    let name = name.to_lowercase();
+    similar.retain(|other| strsim::levenshtein(&name, other) <= 2 || other.starts_with(&name));
     if !similar.is_empty() {
         message += "\n\nDid you mean this?\n";
         similar.iter().for_each(|name| message += &format!("\t{name}\n"));
     }
     message
-}
-
-/// The edit distance of two words: the number of letters to add, remove or replace.
-fn distance(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.chars().count()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, y) in b.chars().enumerate() {
-            let replaced = diagonal + usize::from(!x.eq_ignore_ascii_case(&y));
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row.last().copied().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -332,6 +319,12 @@ mod tests {
     fn parse(line: &str) -> Result<Input, String> {
         let words: Vec<Bytes> = line.split(' ').map(|word| word.to_owned().into()).collect();
         Input::parse(&ROOT, &words).map_err(|error| error.message)
+    }
+
+    #[test]
+    fn a_misspelt_command_gets_suggestions_in_any_case() {
+        assert!(unknown_command(&ROOT, "MEMBRE").ends_with("Did you mean this?\n\tmember\n"));
+        assert!(!unknown_command(&ROOT, "mxxxer").contains("Did you mean"));
     }
 
     #[test]
