@@ -42,7 +42,7 @@ async fn a_replica_keeps_its_data_if_etcd_has_another_history() {
     second.kv().put(put("a", "x")).await.expect("put");
     ours.start();
     let status = until_it_says(&ours, "endpoint status", "differs at revision 6");
-    assert!(status.out.contains(&format!("mv '{}'", ours.data().display())), "{status:?}");
+    assert!(status.out.contains(&format!("`mv {} ", ours.data().display())), "{status:?}");
     assert_eq!(try_ctl(&ours, "follow verify").code, Some(1));
     let refused = try_ctl(&ours, "get a --consistency=s --command-timeout=1s");
     assert!(refused.code != Some(0) && refused.err.contains("differs"), "{refused:?}");

@@ -173,8 +173,9 @@ impl Status {
 
     /// The choices of an operator whose replica differs from the followed cluster.
     pub(super) fn advice(&self) -> String {
-        let discard = match &self.source.settings.data_dir {
-            Some(dir) => format!("run `mv {} {}`", quoted(dir), quoted(&format!("{dir}.old"))),
+        let command = |dir: &str| shlex::try_join(["mv", dir, &format!("{dir}.old")]).ok();
+        let discard = match self.source.settings.data_dir.as_deref().and_then(command) {
+            Some(command) => format!("run `{command}`"),
             None => "move its data away (`mv DIR DIR.old`, if it has a directory)".into(),
         };
         format!(
@@ -191,11 +192,6 @@ pub(super) fn fenced_by_another(cluster: u64, id: u64) -> String {
         "cluster {cluster:x} accepts no writes: it has the alarm CORRUPT under the id {id:x}, \
          from one of its members or from another replica that takes its place"
     )
-}
-
-/// Quotes a word for a shell.
-fn quoted(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// The id in a status line such as `memberID:7 alarm:CORRUPT`. Go's protobuf varies the spaces.

@@ -232,7 +232,7 @@ fn a_replica_that_differs_keeps_its_data_and_serves_nobody() {
         rewrite("other");
         let verified = pair.verify().await;
         assert_eq!(verified.is_equal, Some(false));
-        assert!(verified.text.contains("mv 'data' 'data.old'"), "{}", verified.text);
+        assert!(verified.text.contains("`mv data data.old`"), "{}", verified.text);
 
         let pair = pair.restart().await;
         cluster.state().write(vec![put("p/later", 1).into()]);
