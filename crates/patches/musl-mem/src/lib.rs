@@ -4,6 +4,9 @@
 //! musl copies with `rep movs`, which takes dozens of cycles to start and is slow backwards, and
 //! compares byte by byte. Most calls of a server are short. These functions use only SSE2, which
 //! every x86-64 processor has, and touch no byte outside of their arguments.
+//!
+//! musl's functions took an eighth of a get, and a fifth of the thread that restores. glibc would
+//! tie the program to one distribution, and no published crate exports `memcpy`.
 #![cfg(target_arch = "x86_64")]
 #![cfg_attr(not(test), no_std)]
 // The compiler must not turn these loops into calls of the functions that they implement.

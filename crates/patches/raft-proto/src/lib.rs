@@ -3,6 +3,10 @@
 //! `raft` gets its messages from a crate of this name, whose build script runs `protoc`. This crate
 //! replaces it with the same messages and field numbers, defined in Rust. So `cargo install --git`
 //! needs only a Rust toolchain.
+//!
+//! The messages and the interface are adapted from `raft-proto` 0.7 of
+//! [raft-rs](https://github.com/tikv/raft-rs), Copyright 2019 TiKV Project Authors, licensed under
+//! Apache-2.0.
 
 mod conf_change;
 pub mod eraftpb;
