@@ -5,7 +5,7 @@
 
 use std::cell::RefCell;
 
-use crate::Cluster;
+use kvorum_cluster::Cluster;
 
 thread_local! {
     static CLUSTER: RefCell<Cluster> = RefCell::default();

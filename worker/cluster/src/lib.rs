@@ -12,8 +12,6 @@ mod boot;
 mod calls;
 mod clients;
 mod clock;
-#[cfg(target_arch = "wasm32")]
-mod exports;
 mod links;
 mod methods;
 mod orders;

@@ -1,5 +1,7 @@
-//! The wasm module with the exports of the library.
+//! The wasm module. Its exports and its source of randomness are here, so that they do not reach a
+//! program that links the library.
 
-use kvorum_cluster as _;
+#[cfg(target_arch = "wasm32")]
+mod exports;
 
 fn main() {}
