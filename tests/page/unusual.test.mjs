@@ -153,7 +153,7 @@ scene('a page at an address that is not secure is a console', async (stage) => {
   const [lan] = Object.values(networkInterfaces()).flat()
     .filter((address) => address.family === 'IPv4' && !address.internal);
   if (!lan) {
-    console.log('# this machine has no address but loopback: nothing to show');
+    console.log('SKIPPED: this machine has no address but loopback');
     return;
   }
   const hub = await stage.hub({ host: '0.0.0.0' });
