@@ -64,7 +64,19 @@ fn operation(request: &Request) -> (&'static str, Option<&[u8]>) {
         Request::LeaseKeepAlive(_) => ("lease renewal", None),
         Request::Follow(_) => ("follow", None),
         request if request.changes_members() => ("members", None),
-        request if request.is_change() => ("auth", None),
+        Request::AuthEnable(_)
+        | Request::AuthDisable(_)
+        | Request::Authenticate(_)
+        | Request::UserAdd(_)
+        | Request::UserDelete(_)
+        | Request::UserChangePassword(_)
+        | Request::UserGrantRole(_)
+        | Request::UserRevokeRole(_)
+        | Request::RoleAdd(_)
+        | Request::RoleDelete(_)
+        | Request::RoleGrantPermission(_)
+        | Request::RoleRevokePermission(_) => ("auth", None),
+        request if request.is_change() => ("change", None),
         _ => ("setup", None),
     }
 }
