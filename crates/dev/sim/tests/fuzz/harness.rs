@@ -127,7 +127,11 @@ struct Fuzzer {
 }
 
 fn dir(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../tests/corpus").join(name)
+    // The crates that include this file are at different depths.
+    let mut dirs = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let root =
+        dirs.find(|dir| dir.join("Cargo.lock").exists()).expect("a workspace has a lock file");
+    root.join("tests/corpus").join(name)
 }
 
 /// The inputs that earlier runs have saved. Those that failed come first.
