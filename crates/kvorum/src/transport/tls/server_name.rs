@@ -58,6 +58,11 @@ async fn read_record(
     if kind == HANDSHAKE || !is_first {
         reader.take(u16::from_be_bytes([high, low]).into()).read_to_end(&mut record).await?;
     }
+    // The transcript would have it as a name, and so miss that somebody has hidden one on the way.
+    if kind == HANDSHAKE && find_extension(&record[RECORD_HEADER_BYTES..], HIDDEN).is_some() {
+        let why = "the client's hello has the extension 0xff5e, which this server reserves";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
     // The name follows the length of the list, its type and its own length.
     let is_invalid = |data: &[u8]| ServerName::try_from(data.get(5..).unwrap_or_default()).is_err();
     let name = find_extension(&record[RECORD_HEADER_BYTES..], SERVER_NAME);
