@@ -4,9 +4,9 @@ use api::Bytes;
 
 use super::hpack;
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-const HEAD_BYTES: usize = 9;
-const HEADERS: u8 = 1;
+pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub(super) const HEAD_BYTES: usize = 9;
+pub(super) const HEADERS: u8 = 1;
 const PADDED: u8 = 0x08;
 const PRIORITY: u8 = 0x20;
 /// The size of the largest `HEADERS` frame that is buffered. A larger one passes unchanged.
@@ -102,7 +102,7 @@ impl Rewriter {
 }
 
 /// A `HEADERS` frame with a valid `:authority`; `None` if `frame` has no invalid one.
-fn replace(frame: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn replace(frame: &[u8]) -> Option<Vec<u8>> {
     let has = |flag: u8| usize::from(frame[4] & flag != 0);
     let start = HEAD_BYTES + has(PADDED) + 5 * has(PRIORITY);
     let padding = has(PADDED) * usize::from(*frame.get(HEAD_BYTES)?);

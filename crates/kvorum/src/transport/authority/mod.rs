@@ -6,6 +6,8 @@
 //! request.
 
 mod frames;
+#[cfg(test)]
+mod fuzz;
 mod hpack;
 
 use std::io::{IoSlice, Result};

@@ -10,6 +10,9 @@
 //!
 //! Both sides thus authenticate the bytes that the client has sent.
 
+#[cfg(test)]
+mod fuzz;
+
 use std::borrow::Cow;
 use std::io::{self, Cursor};
 

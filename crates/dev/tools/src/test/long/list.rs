@@ -23,7 +23,7 @@ pub(crate) struct LongTest {
 const PRODUCTS: [(&str, &str); 7] = [
     ("server", "fixtures library native-kill next-build upgrade"),
     ("page", "browser browser-kill firefox lessons wasm-pack webkit"),
-    ("package", "node package"),
+    ("package", "fuzz-node_authority node package"),
     ("stores", "edge fuzz-socket"),
     ("mixed", "mixed"),
     ("etcd", "clients etcd-suite etcd-versions fault-calls renewals robustness soak"),
@@ -362,6 +362,18 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         ..fuzz("fuzz-certificate", "fuzzing: chains of certificates", CERTIFICATES)
     },
     LongTest { round: Round::FuzzProgram, ..fuzz("fuzz-token", "fuzzing: signed tokens", TOKENS) },
+    LongTest {
+        round: Round::FuzzProgram,
+        ..fuzz("fuzz-server_name", "fuzzing: the rewriter of TLS hellos", CERTIFICATES)
+    },
+    LongTest {
+        round: Round::FuzzProgram,
+        ..fuzz("fuzz-authority", "fuzzing: the rewriter of HTTP/2 in the program", AUTHORITY)
+    },
+    LongTest {
+        round: Round::Many(&[Need::Node], round::fuzz_node_authority),
+        ..fuzz("fuzz-node_authority", "fuzzing: the rewriter of HTTP/2 in Node", NODE_AUTHORITY)
+    },
 ];
 
 /// A fuzz target. Its name is `fuzz-` and the name of its test function.
@@ -378,6 +390,8 @@ const FUZZER: &str = "crates/dev/sim/tests/fuzz";
 const CERTIFICATES: &[&str] = &["crates/kvorum/src/transport/tls", FUZZER];
 const TOKENS: &[&str] =
     &["crates/kvorum/src/server/jwt", "crates/kvorum/src/server/jwt.rs", FUZZER];
+const AUTHORITY: &[&str] = &["crates/kvorum/src/transport/authority", FUZZER];
+const NODE_AUTHORITY: &[&str] = &["worker/package/node", "tests/package/authority-fuzz.test.mjs"];
 const SOCKETS: &[&str] = &["crates/etcd", "crates/member", "tests/stores", "worker"];
 const FRAMES: &[&str] = &["crates/member/api", "crates/dev/sim/tests/fuzz"];
 const COMMANDS: &[&str] = &[

@@ -104,10 +104,18 @@ pub(super) fn browser_kill(prepared: &Prepared) -> Outcome {
 }
 
 pub(super) fn fuzz_socket(prepared: &Prepared) -> Outcome {
-    let mut node = node_tests(prepared, &[root::path("tests/stores/socket-fuzz.test.mjs")]);
+    fuzz_in_node(prepared, "long-fuzz-socket", "tests/stores/socket-fuzz.test.mjs")
+}
+
+pub(super) fn fuzz_node_authority(prepared: &Prepared) -> Outcome {
+    fuzz_in_node(prepared, "long-fuzz-node_authority", "tests/package/authority-fuzz.test.mjs")
+}
+
+fn fuzz_in_node(prepared: &Prepared, log: &str, file: &str) -> Outcome {
+    let mut node = node_tests(prepared, &[root::path(file)]);
     node.env("KVORUM_TEST_SEED", (vopr::random_seed() >> 20).to_string());
     let inputs = |log: &str| Counts::new(count::fuzzed(&log.replace("# ", "")), 0);
-    logged("long-fuzz-socket", node.env("KVORUM_FUZZ_SECONDS", "60"), inputs)
+    logged(log, node.env("KVORUM_FUZZ_SECONDS", "60"), inputs)
 }
 
 /// Counts lines such as `# round 3: …`, which a test prints after each round.
