@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, test } from 'node:test';
 
-import { until } from '../lib/until.mjs';
+import { sleep, until } from '../lib/until.mjs';
 import { kvorum, start } from './installed.mjs';
 
 const LOST = { kind: 'LockLost' };
@@ -57,6 +57,18 @@ describe('locks', { concurrency: true }, () => {
       LOST,
     );
     assert.equal(await etcd.lock('b', () => ((refused = /./), 'done')), 'done');
+  });
+
+  test('where watches are refused, a lock is kept, and its loss is noticed', async (t) => {
+    const { cluster, other } = await clients(t);
+    const etcd = kvorum.connect(cluster.endpoints[0], {
+      fetch: async (url, init) =>
+        /watch/.test(url) ? new Response('', { status: 403 }) : fetch(url, init),
+    });
+    t.after(() => etcd.close());
+    assert.equal(await etcd.lock('l', () => sleep(100).then(() => 'done')), 'done');
+    const lose = ({ key, signal }) => Promise.all([once(signal, 'abort'), other.delete(key)]);
+    await assert.rejects(etcd.lock('l', lose), LOST);
   });
 
   test('close resigns, leaves queues, and releases a lock when its work has ended', async (t) => {

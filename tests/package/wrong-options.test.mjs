@@ -27,7 +27,7 @@ test('a wrong option is an error that names what was probably meant', async (t) 
     [() => etcd.put('k', '', { metadata: {} }), /it has .*lease, ttl/],
     [() => etcd.put('k', '', 60), /must be an object/],
     [() => etcd.get('k', {}, () => {}), /get takes 2 arguments/],
-    [() => lease.revoke({ signal: undefined }), /revoke takes no arguments/],
+    [() => lease.revoke({ signal: AbortSignal.timeout(9) }), /revoke takes no arguments/],
     [() => etcd.get('k', { rev: 99 }), /is revision$/],
     [() => etcd.delete('l', { recursive: true }), /is prefix$/],
     [() => etcd.delete('', { prefix: 'a/' }), /as in \('users\/', { prefix: true }\)/],
@@ -77,6 +77,10 @@ test('undefined means absent, and inherited options apply', async (t) => {
   const watch = etcd.watch('', Object.create({ prefix: true, revision: 1 }));
   const { value } = await watch[Symbol.asyncIterator]().next();
   assert.equal(value.key, 'k');
+  assert.equal((await etcd.get('', Object.create({}, { prefix: { value: true } }))).count, 1);
+  assert.ok((await etcd.txn({ if: [{ key: 'k', lease: 0 }] })).succeeded);
+  // These are the arguments of a listener for a signal of the process.
+  await (await etcd.acquire('l')).release('SIGTERM', 15);
 });
 
 test('calls that are made of other calls pass only what those take', async (t) => {

@@ -153,7 +153,9 @@ scene('limiters share counters only with the same limit, or the same prefix', as
     return store;
   };
   const hit = async (...args) => (await limiter(...args).increment('ann')).totalHits;
-  const limits = [100, 10, () => 100, () => 10];
+  const limits = [100, 10];
+  assert.throws(() => limiter(() => 10), /needs a prefix/);
+  assert.equal(await hit(() => 10, { prefix: 'plan/' }), 1);
   for (const count of [1, 2]) for (const limit of limits) assert.equal(await hit(limit), count);
   assert.equal(new Set(limits.map((limit) => limiter(limit).prefix)).size, limits.length);
   await limiter(10).resetAll();

@@ -147,7 +147,7 @@ function checkStores(adapter, etcd, stores) {
  *
  * @param {string} key
  */
-export function placeOf(key) {
+function placeOf(key) {
   let hash = 0x811c9dc5;
   for (const byte of toBytes(key)) hash = Math.imul(hash ^ byte, 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

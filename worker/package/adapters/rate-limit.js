@@ -5,13 +5,16 @@
 // the limit follows the length, so that page views do not use up logins.
 
 import { shown } from '../client/options.js';
-import { Keys, placeOf } from './keys.js';
+import { Keys } from './keys.js';
 
 const PREFIX = 'rate/';
 /** How far the clocks of two callers may differ before a counter expires within its window. */
 const SKEW_SECONDS = 2;
 const NO_LIMITER = 'a rateLimitStore works once a rate limiter has got it';
-const SHARED = 'give each rate limiter a rateLimitStore of its own';
+const SHARED =
+  'give each rate limiter a rateLimitStore of its own, or give this one a prefix, under which they count together';
+const NO_PREFIX =
+  "a limit that is a function needs a prefix of its own: rateLimitStore(etcd, { prefix: 'rate/NAME/' })";
 
 /**
  * @param {import('./keys.js').Clients} etcd
@@ -49,10 +52,13 @@ export function rateLimitStore(etcd, options = {}) {
     init(/** @type {{ windowMs: number, limit?: unknown }} */ { windowMs, limit }) {
       if (!Number.isFinite(windowMs) || windowMs < 1)
         throw new RangeError(`windowMs is at least 1, and not ${shown(windowMs)}`);
-      const folder = `${windowMs}/${options.prefix === undefined ? `${nameOf(limit)}/` : ''}`;
+      const hasPrefix = options.prefix !== undefined;
+      const folder = `${windowMs}/${hasPrefix ? '' : `${limit ?? 'any'}/`}`;
       const isFree = 'folder' in state ? state.folder === folder : state.refusal === NO_LIMITER;
-      // express-rate-limit only logs an error of `init`, so the hits have to fail too.
-      state = isFree ? { windowMs, folder } : { refusal: SHARED };
+      // express-rate-limit only logs an error of `init`, so the hits have to fail too. A store never sees
+      // what a function returns, so it cannot tell two such limits apart.
+      if (typeof limit === 'function' && !hasPrefix) state = { refusal: NO_PREFIX };
+      else state = isFree ? { windowMs, folder } : { refusal: SHARED };
       settings();
     },
     async get(key) {
@@ -80,9 +86,3 @@ export function rateLimitStore(etcd, options = {}) {
     },
   };
 }
-
-/** A store never sees what a function returns. Only its source is the same in all processes. @param {unknown} limit */
-const nameOf = (limit) =>
-  typeof limit === 'function'
-    ? `f${(placeOf(String(limit)) * 2 ** 32).toString(16)}`
-    : `${limit ?? 'any'}`;

@@ -5,6 +5,7 @@
 //      │          └────► its client has closed, and its work goes on ──► abandoned
 //      └──► the lock is taken, or the wait fails ──► ended
 
+import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { Lease } from './lease.js';
 import { sleep } from './pauses.js';
@@ -12,8 +13,9 @@ import { firstOf, keyDeleted, release, whileLeased } from './recipes.js';
 import { repeat } from './repeat.js';
 
 const LEASE_SECONDS = 10;
-/** The time for which the last check of a lock waits for the cluster. */
+/** The time for which the last check of a lock waits for the cluster, and a release during `close`. */
 const CHECK_MS = 2000;
+const POLL_MS = 1000;
 
 /**
  * @typedef {import('../index.js').Client} Client
@@ -110,8 +112,10 @@ export class Claim {
     userChanged?.addEventListener('abort', this.#onUserChange);
     keyDeleted(etcd, this.place, time).then(
       () => this.lose('its key was deleted'),
-      // Without its watch, nobody would notice a deletion. A client that closes has told the holder.
-      (error) => this.signal.aborted || this.lose(error.message, error),
+      (error) =>
+        isKind(error, 'StoreRestored', 'StoreDeleted')
+          ? this.lose(error.message, error)
+          : this.#poll(),
     );
   }
 
@@ -143,7 +147,8 @@ export class Claim {
 
   /** Revokes the lease, but neither fails nor hangs. */
   async release() {
-    await this.#end(() => this.#lease && release(this.#lease, this.#parts.time));
+    const ms = isKind(this.signal.reason, 'Closed') ? CHECK_MS : undefined;
+    await this.#end(() => this.#lease && release(this.#lease, this.#parts.time, ms));
   }
 
   /** Revokes the lease, and throws if that fails. */
@@ -165,6 +170,18 @@ export class Claim {
       await endLease();
     } finally {
       this.#resolveEnded();
+    }
+  }
+
+  /** Reads the key now and then, for a server or a proxy that refuses the watch. */
+  async #poll() {
+    const { etcd, time } = this.#parts;
+    const { key, revision } = this.place;
+    const { signal } = this;
+    while (!signal.aborted) {
+      const answer = await etcd.get(key, { keysOnly: true, signal }).catch(() => {});
+      if (answer && answer.kvs[0]?.createRevision !== revision) this.lose('its key was deleted');
+      await sleep(POLL_MS, time, signal);
     }
   }
 

@@ -13,7 +13,11 @@ import {
 } from './option-types.js';
 
 const PREFIX = optionType("true or false, as in ('users/', { prefix: true })", FLAG.has);
-const LEASE = optionType('a lease, or the text in its id', (value) => TEXT.has(value?.id ?? value));
+/** As in etcd, 0 is no lease. Any other number may have lost digits. */
+const LEASE = optionType(
+  'a lease, or the text in its id',
+  (value) => value === 0 || TEXT.has(value?.id ?? value),
+);
 /** @param {'encode' | 'decode'} method the one that the call needs */
 const valueType = (method) =>
   optionType(`a type with the method ${method}, such as json of this package`, (value) =>
@@ -115,7 +119,7 @@ export const KNOWN_OPTIONS = {
   export: { ...CALL, prefix: DATA },
 };
 
-/** What other stores and clients call an option. */
+/** @type {Record<string, RegExp>} What other stores and clients call an option. */
 export const SYNONYMS = {
   ttl: /^(expir|ex$|px$|max_?age|seconds|time_?to_?live)/i,
   signal: /^(timeout|deadline|abort)/i,
@@ -125,5 +129,6 @@ export const SYNONYMS = {
   prefix: /^(recursive|with_?prefix)$/i,
   serializable: /^consistency$/,
   as: /^(type|json)$/,
+  allow: /^(rules?$|allow|authori[sz]e)/i,
   dir: /^(data_?dir|directory|path|folder)$/i,
 };

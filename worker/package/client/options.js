@@ -44,25 +44,29 @@ function withInherited(caller, given, types) {
   if (!hasFields(given))
     throw new TypeError(`the options of ${caller} must be an object, not ${shown(given)}`);
   const options = { ...given };
-  for (const name of inheritedNames(given)) {
+  for (const name of hiddenNames(given)) {
     const value = given[name];
     const isMethod = typeof value === 'function';
-    // A class may have further methods, but not one that only lacks a letter of an option.
+    // A class may have further methods, but not one that seems meant as an option.
     if (isMethod && !Object.hasOwn(types, name) && !isMisspelt(name, given, types)) continue;
     options[name] = isMethod ? value.bind(given) : value;
   }
   return options;
 }
 
-/** The names in the prototypes of an object, except those that all objects have. @param {object} object */
-function* inheritedNames(object) {
-  for (let base = object; (base = Object.getPrototypeOf(base));)
-    yield* Object.getOwnPropertyNames(base).filter((name) => !(name in Object.prototype));
+/** The names that a spread misses, except those that all objects have. @param {object} object */
+function* hiddenNames(object) {
+  const isHidden = (/** @type {string} */ name) =>
+    !(name in Object.prototype) && !Object.prototype.propertyIsEnumerable.call(object, name);
+  for (let base = object; base; base = Object.getPrototypeOf(base))
+    yield* Object.getOwnPropertyNames(base).filter(isHidden);
 }
 
 /** @param {string} name @param {object} given @param {OptionTypes} types */
 const isMisspelt = (name, given, types) =>
-  Object.keys(types).some((known) => !(known in given) && editDistance(name, known) <= 1);
+  Object.keys(types).some(
+    (known) => !(known in given) && (editDistance(name, known) <= 1 || SYNONYMS[known]?.test(name)),
+  );
 
 /**
  * Names a value that is not what was expected, for an error.

@@ -12,9 +12,9 @@ import { REPEAT_MS, repeat } from './repeat.js';
 export const whileLeased = (read, signal, time) => repeat(read, time, { signal, withinMs: Infinity });
 
 // Revokes a lease, but neither fails nor hangs: one that is not revoked expires.
-export async function release(lease, time) {
+export async function release(lease, time, ms = REPEAT_MS) {
   const done = new AbortController();
-  await Promise.race([lease.revoke().catch(() => {}), sleep(REPEAT_MS, time, done.signal)]);
+  await Promise.race([lease.revoke().catch(() => {}), sleep(ms, time, done.signal)]);
   done.abort();
 }
 

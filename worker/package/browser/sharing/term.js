@@ -69,13 +69,7 @@ export class Term {
       const canceled = new AbortController();
       requests.set(id, { end: () => canceled.abort() });
       const call = this.#members
-        .call(
-          path,
-          request,
-          canceled.signal,
-          token,
-          author === undefined ? undefined : { author },
-        )
+        .call(path, request, canceled.signal, token, author === undefined ? undefined : { author })
         .finally(async () => {
           if (!(await this.#parts.storage.recent())) throw lostError(this.#parts.dir);
         })
