@@ -178,7 +178,7 @@ scene('a store with users is archived, and its past stays protected', async (sta
   await assert.rejects(a.get('k'), /user name is empty/);
   assert.equal((await stores.act('asRoot', 'a', 'get', 'k')).kvs[0].value, 'protected');
   const copy = stores.client('copy');
-  await copy.restoreArchive({ from: 'a', at: new Date(time) });
+  await stores.act('restoreArchive', 'copy', { from: 'a', time });
   await assert.rejects(copy.get('k'), /user name is empty/);
 });
 
