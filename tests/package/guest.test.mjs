@@ -175,6 +175,18 @@ scene('a removed guest deletes its copy, and its link does not bring it back', a
   }
 });
 
+scene('a guest keeps its copy if --force-new-cluster has removed it', async (stage) => {
+  const { server, open } = await start(stage);
+  const link = await kvorum.connect(server.url).invite({ uses: 9 });
+  await (await open({ join: link, name: 'ann' })).close();
+  await server.kill();
+  server.flags = ['--force-new-cluster'];
+  await server.start();
+  await until('an invitation', () => ctl(server, 'member', 'invite'));
+  await assert.rejects(open({ join: link, offline: false }), { kind: 'MemberRemoved' });
+  assert.deepEqual(await foldersIn(join(stage.dir, 'guest')), ['ann']);
+});
+
 scene("a removed guest's unsent writes apply only as the same user", async (stage) => {
   const { invite, open, operator } = await start(stage);
   await invite();
@@ -191,7 +203,11 @@ scene("a removed guest's unsent writes apply only as the same user", async (stag
       link = new Promise((resolve) => (logIn = resolve));
       await operator.call('cluster/member/remove', { ID: (await etcd.status()).memberId });
       await shown.is('removed');
-      const writes = Promise.allSettled([etcd.put('k', ''), etcd.put('k', '', { ttl: 600 })]);
+      const writes = Promise.allSettled([
+        etcd.put('k', ''),
+        etcd.put('k', '', { ttl: 600 }),
+        etcd.stm((tx) => tx.get('k').then(() => tx.put('k', ''))),
+      ]);
       logIn(linkOf(user));
       const refusal = user === last ? [undefined, undefined] : ['UserChanged', true];
       for (const { reason } of await writes)

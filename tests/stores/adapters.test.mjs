@@ -163,6 +163,12 @@ scene('limiters share counters only with the same limit, or the same prefix', as
   for (const count of [1, 2]) assert.equal(await hit(count, { prefix: 'login/' }), count);
   assert.equal((await etcd.get(`login/${CENTURY_MS}/0/ann`)).kvs[0].value, '2');
 
+  const lenient = rateLimitStore(etcd);
+  assert.throws(() =>
+    lenient.init({ windowMs: CENTURY_MS, limit: () => 2, passOnStoreError: true }),
+  );
+  assert.ok((await lenient.increment('ann')).totalHits > 2);
+
   const shared = limiter(100);
   assert.throws(() => shared.init({ windowMs: CENTURY_MS, limit: 3 }), /of its own/);
   await assert.rejects(shared.increment('ann'), /of its own/);

@@ -19,7 +19,7 @@ scene('counters and locks mean in a store what they mean elsewhere', async (stag
 
 scene('200 callers of one counter make 200 requests, and 200 revisions', async (stage) => {
   const stores = await startForSessions(stage);
-  const page = await stores.connect('page', 'write', { prefix: 'hits' });
+  const page = await stores.connect('page', 'write', { prefix: 'hits', barePrefix: true });
   for (const [name, etcd] of Object.entries({ page, worker: stores.client('worker') })) {
     const sums = await times(200, () => etcd.increment('hits', { ttl: 600 }));
     assert.equal(new Set(sums).size, 200);

@@ -27,6 +27,7 @@ export function rateLimitStore(etcd, options = {}) {
   let state = { refusal: NO_LIMITER };
   /** The end of the window of this store's last hit. */
   let hitUntil = 0;
+  let passesOnError = false;
 
   function settings() {
     if ('refusal' in state) throw new TypeError(state.refusal);
@@ -49,7 +50,14 @@ export function rateLimitStore(etcd, options = {}) {
     get prefix() {
       return (options.prefix ?? PREFIX) + ('folder' in state ? state.folder : '');
     },
-    init(/** @type {{ windowMs: number, limit?: unknown }} */ { windowMs, limit }) {
+    init(
+      /** @type {{ windowMs: number, limit?: unknown, passOnStoreError?: boolean }} */ {
+        windowMs,
+        limit,
+        passOnStoreError,
+      },
+    ) {
+      passesOnError ||= passOnStoreError === true;
       if (!Number.isFinite(windowMs) || windowMs < 1)
         throw new RangeError(`windowMs is at least 1, and not ${shown(windowMs)}`);
       const hasPrefix = options.prefix !== undefined;
@@ -67,6 +75,9 @@ export function rateLimitStore(etcd, options = {}) {
       return kv && { totalHits: Math.max(Number(kv.value), 0), resetTime };
     },
     async increment(key) {
+      // Such a limiter would let every request through if its hits failed.
+      if ('refusal' in state && passesOnError)
+        return { totalHits: Number.MAX_SAFE_INTEGER, resetTime: new Date() };
       const { name, ttl, resetTime } = counterOf(key);
       hitUntil = resetTime.getTime();
       return { totalHits: Math.max(await keys.of(key).increment(name, { ttl }), 1), resetTime };

@@ -34,7 +34,8 @@ export function limitArguments(object, counts) {
 /** Arrays, events and promises pass arguments to every callback. @param {any[]} args @param {number} count */
 function isMeant(args, count) {
   // A function such as `release` is often a callback itself. Only these two would be missed.
-  if (count === 0) return args.some((arg) => typeof arg === 'function' || arg?.signal);
+  if (count === 0)
+    return args.some((arg) => typeof arg === 'function' || Object.hasOwn(Object(arg), 'signal'));
   const isOfArray = typeof args[1] === 'number' && Array.isArray(args[2]);
   return (
     !isOfArray && args.slice(count).some((arg) => arg !== undefined && !(arg instanceof Event))

@@ -132,7 +132,7 @@ export class Client {
 
   async stm(work, options = {}) {
     options = checkOptions('stm', options);
-    return stm(this.#ofThisUser(), work, options, this.#time);
+    return stm(this.#ofThisUser(), work, options, this.#time, this.#calls.session.pinAuthor());
   }
 
   async increment(key, options = {}) {

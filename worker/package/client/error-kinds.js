@@ -60,6 +60,8 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
 const WRAPPER =
   /^(rpc error: code = \w+ desc = |kvorum: (this member (is refused|has halted): )?)?(member .*? refuses it: )?/;
 const DENIED = 'etcdserver: permission denied: ';
+export const REMOVED_BY_FORK =
+  "That cluster was forced from one member's data, so this directory may have newer changes";
 
 /**
  * The kind of an error that has come over a connection, or of the reason of a halt.
@@ -97,6 +99,9 @@ export const isKind = (error, ...kinds) => kinds.includes(error?.kind);
 /** Why a store has denied a request. @param {string} text */
 export const reasonOfDenial = (text) =>
   text.startsWith(DENIED) ? text.slice(DENIED.length) : undefined;
+
+/** Whether a member was removed by `--force-new-cluster`, and so may have the only copy of some changes. @param {unknown} reason */
+export const isRemovalByFork = (reason) => String(reason).includes(REMOVED_BY_FORK);
 
 /** The revision at which a watch was canceled as too large, or undefined for any other reason. @param {unknown} reason */
 export const oversizedRevision = (reason) =>

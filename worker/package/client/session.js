@@ -137,6 +137,16 @@ export class Session {
       if (!write.hasBegun) write.fail(withOutcome(error, true));
   }
 
+  /** Returns a function that throws if a guest has joined again as another user since this call. */
+  pinAuthor() {
+    const author = this.#author;
+    return () => {
+      if (author === undefined || author === this.#author) return;
+      const text = 'kvorum: the user has changed: the member has joined again as somebody else';
+      throw withOutcome(new EtcdError(Code.Unauthenticated, text, { kind: 'UserChanged' }), true);
+    };
+  }
+
   /** @param {string | undefined} user */
   #noteAuthor(user) {
     if (this.#author === undefined) for (const write of this.#queue.pending) write.author = user;

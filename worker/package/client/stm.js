@@ -140,14 +140,16 @@ class Attempt {
  * @param {(tx: any) => T | Promise<T>} work
  * @param {import('../index.js').CallOptions} options
  * @param {import('./time.js').Time} time
+ * @param {() => void} checkAuthor throws if the changes would be written as another user
  * @returns {Promise<T>}
  */
-export async function stm(etcd, work, { signal }, time) {
+export async function stm(etcd, work, { signal }, time, checkAuthor) {
   const pause = pauses(time);
   for (;;) {
     const attempt = new Attempt(etcd, signal);
     try {
       const result = await work(attempt);
+      checkAuthor();
       if (await attempt.commit()) return result;
     } catch (error) {
       if (!attempt.isOutdated) throw error;

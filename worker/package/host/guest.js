@@ -11,7 +11,7 @@
 
 import { abortable } from '../client/abortable.js';
 import { CONTACT, OFFLINE } from '../client/copy.js';
-import { isKind, kindOfText } from '../client/error-kinds.js';
+import { REMOVED_BY_FORK, isRemovalByFork, isKind, kindOfText } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { partsOfName } from '../client/member-names.js';
 import { shown } from '../client/options.js';
@@ -70,8 +70,10 @@ const isRefusal = (error) =>
 const isSame = (one, other) => one.relay[0] === other.relay[0] && one.cluster === other.cluster;
 
 /** The error for the reason with which a member has ended. @param {string} reason */
-const endError = (reason) =>
-  errorOfEnded(kindOfText(reason) === 'MemberRemoved' ? REMOVED : reason);
+function endError(reason) {
+  if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
+  return errorOfEnded(isRemovalByFork(reason) ? `${REMOVED}. ${REMOVED_BY_FORK}` : REMOVED);
+}
 
 /** @param {string} reason */
 function refusalError(reason) {
@@ -323,8 +325,9 @@ export class Guest {
     return this.#run(address, joining);
   }
 
-  /** Deletes the data of a member that the cluster has removed. Its own link must not bring it back. */
-  async #deleteCopy() {
+  /** Deletes the data of a member that the cluster has removed. Its own link must not bring it back. @param {any} removal */
+  async #deleteCopy(removal) {
+    if (isRemovalByFork(removal.message)) return;
     try {
       if (!this.#canAsk) await this.#directory?.presumeUsed((await this.#invitation()).invitation);
     } finally {
@@ -374,7 +377,7 @@ export class Guest {
     } catch (error) {
       const isNew = this.#status?.isAdmitted === false;
       this.#enter(this.#phase, undefined);
-      if (isRemoval(error)) await this.#deleteCopy();
+      if (isRemoval(error)) await this.#deleteCopy(error);
       else if (isNew && isRefusal(error)) await this.#directory?.wipe();
       throw error;
     }
@@ -448,7 +451,7 @@ export class Guest {
         : { name: 'ended', error },
     );
     // If this fails, the next start of the member learns of the removal, and tries again.
-    if (isRemoval(error)) await this.#deleteCopy().catch(() => {});
+    if (isRemoval(error)) await this.#deleteCopy(error).catch(() => {});
     if (isRemoval(error) && this.#hasAskedToLeave) return this.#directory?.wipe().catch(() => {});
     const end =
       mayReturn && (await this.#canReturn().catch(() => false)) ? await this.#rejoin() : error;

@@ -230,9 +230,11 @@ async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them
     source.terminate();
     let mut source = source.at(dir.path().join("old"));
     source.start_and_wait().await;
-    for _ in 0..10 {
+    for _ in 0..9 {
         source.kv().put(put("new", "1")).await.expect("put");
     }
+    // An application creates a key again that the restore has lost.
+    source.kv().put(put("larger", "default")).await.expect("put");
     until_it_says(&source, "compact 12 --physical", "compacted");
     // A directory in the place of the unfinished file makes the saving fail.
     let file = ours.data().join("deleted-keys-6.db");

@@ -65,6 +65,8 @@ export default {
       store: room,
       prefix: 'board/',
       readPrefix: 'news',
+      // No other key begins with `news`.
+      barePrefix: true,
       access: /** @type {const} */ ('write'),
       ttl: TOKEN_SECONDS,
       limits: LIMITS,

@@ -140,8 +140,9 @@ impl Importer<'_> {
     }
 
     /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted, and
-    /// saves those keys. Fails if a key that has not changed there since the local `revision` is
-    /// different here: that cluster may have been restored since the feed has last checked it.
+    /// saves those keys, with the ones that it has created again. Fails if a key that has not
+    /// changed there since the local `revision` is different here: that cluster may have been
+    /// restored since the feed has last checked it.
     async fn reconcile_keys(
         &self,
         loaded: &Loaded,
@@ -160,9 +161,18 @@ impl Importer<'_> {
             }));
         }
         let mut ours = local::keys(self.member).await?;
+        // The keys that were put anew there, perhaps because a restore had lost them.
+        let mut replaced = BTreeMap::new();
         for (key, (changed_at, theirs)) in theirs {
-            if ours.remove(&key) != theirs && changed_at <= revision {
+            let own = ours.remove(&key);
+            if own != theirs && changed_at <= revision {
                 return Err(self.comparer.stop_serving(revision, &key_differs(&key)).await);
+            }
+            if let (Some(own), Some(theirs)) = (own, theirs)
+                && own != theirs
+                && !theirs.may_follow(own)
+            {
+                replaced.insert(key, own);
             }
         }
         // The remaining keys were deleted in a compacted gap, unless a restore has lost them.
@@ -172,10 +182,12 @@ impl Importer<'_> {
         if let Some(key) = missing.filter(|_| was_restored || !has_gap) {
             return Err(self.comparer.stop_serving(revision, &key_differs(key)).await);
         }
-        if !has_gap || ours.is_empty() {
+        let mut lost = replaced;
+        lost.extend(ours.iter().map(|(key, version)| (key.clone(), *version)));
+        if !has_gap || lost.is_empty() {
             return Ok(Vec::new());
         }
-        saved_keys::save(self.source.settings.saved_files.as_deref(), self.member, &ours).await?;
+        saved_keys::save(self.source.settings.saved_files.as_deref(), self.member, &lost).await?;
         let main = revision + 1;
         let deletion = |(sub, key)| {
             let row = KeyValue { key, mod_revision: main, ..KeyValue::default() };

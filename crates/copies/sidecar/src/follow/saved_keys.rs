@@ -56,7 +56,8 @@ pub(super) async fn save(
     member: &Member,
     keys: &BTreeMap<Bytes, Version>,
 ) -> Result<()> {
-    let found = format!("the followed cluster no longer has {} keys of this replica", keys.len());
+    let found =
+        format!("the followed cluster has deleted or replaced {} keys of this replica", keys.len());
     let Some(files) = files else {
         tracing::warn!(target: USER_LOG, "{found}, and a member in memory cannot save them");
         return Ok(());
@@ -64,7 +65,7 @@ pub(super) async fn save(
     let name = write(files, member, keys).await?;
     tracing::warn!(
         target: USER_LOG,
-        "{found}, which deletes them too. In case a restore there has lost them, they are saved in \
+        "{found}, which does the same. In case a restore there has lost them, they are saved in \
          the backup {}",
         files.location(&name)
     );

@@ -75,7 +75,7 @@ impl LogState {
         let peers = self.peers.into_iter().map(|KnownPeer { name, boot, acknowledged }| {
             KnownBoot { name, boot, acknowledged, ..KnownBoot::default() }
         });
-        let known_boots = KnownBoots { peers: peers.collect(), ..KnownBoots::default() };
+        let known_boots = KnownBoots { peers: peers.collect() };
         let stored = self.store.map(|StorePosition { generation, index, term }| {
             let stored = Stored { generation, anchor: LogPosition { index, term } };
             slot::record(slot::STORED, stored.encode_to_vec())

@@ -15,6 +15,10 @@ use crate::peers::handshake::{Action, Handshaker, is_for};
 use crate::peers::rosters::Rosters;
 use crate::running::Running;
 
+/// A guest of the npm package keeps its copy when it reads this: see `client/error-kinds.js`.
+const REMOVED_BY_FORK: &str =
+    "That cluster was forced from one member's data, so this directory may have newer changes";
+
 impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
     /// of the peer are closed, verified ones only after the handshake.
@@ -105,8 +109,10 @@ impl Node {
                     && member == self.local.identity.formed().map(|ids| ids.1.0)
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {
+                let is_fork = origin.unwrap_or_default().forks > self.local.identity.origin().forks;
                 match removed {
                     true if self.stage.running().is_some_and(Running::confirm_removal) => {}
+                    true if is_fork => self.local.halt(format!("{reason}. {REMOVED_BY_FORK}")),
                     true => self.local.halt(reason),
                     false => self.enter_refused(reason),
                 }
