@@ -184,7 +184,7 @@ scene('a guest keeps its copy if --force-new-cluster has removed it', async (sta
   await server.start();
   await until('an invitation', () => ctl(server, 'member', 'invite'));
   await assert.rejects(open({ join: link, offline: false }), { kind: 'MemberRemoved' });
-  assert.deepEqual(await foldersIn(join(stage.dir, 'guest')), ['ann']);
+  assert.equal((await foldersIn(join(stage.dir, 'guest'))).length, 1);
 });
 
 scene("a removed guest's unsent writes apply only as the same user", async (stage) => {

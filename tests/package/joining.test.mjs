@@ -85,6 +85,7 @@ test('a tab waits for the join of its directory until it is cancelled', async ()
     now: () => 0,
     isVisible: () => true,
     isFrozen: () => false,
+    isLeaving: () => false,
     subscribe: (onTick) => (tick = onTick) && (() => {}),
   };
   const start = () => new Promise((_, reject) => (cancel.signal.onabort = reject));
