@@ -88,7 +88,7 @@ scene('a long import through ownStore piles up no blocked sections', async (stag
   const { stores } = await startRooms(stage);
   // The meter of this Worker also fails the test if the wasm memory or the work of one event grows too much.
   for (const [count, bytes] of [
-    [3000, 100],
+    [400, 10_000],
     [600, 100_000],
   ])
     assert.ok((await stores.act('object', `${bytes}`, 'import', count, bytes)) <= 10);
