@@ -167,6 +167,6 @@ scene('open restores any revision from an encrypted directory', async (stage) =>
   `);
   assert.match(
     printed,
-    /^wrong\nwrong\nright\n.*is encrypted.*\n.*is not a duration.*\n.*nearest one is interval\n$/,
+    /^wrong\nwrong\nright\n.*is encrypted.*\n.*interval is a text.*\n.*nearest one is interval\n$/,
   );
 });

@@ -95,7 +95,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "upgrade",
-        about: "clusters of the last four releases are upgraded one member at a time",
+        about: "clusters of the last release are upgraded one member at a time",
         unit: "tests",
         covers: &["crates", "tests/directories", "tests/server/upgrade", "worker"],
         round: Round::Once(PACKAGED, upgrade::run),
