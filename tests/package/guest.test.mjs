@@ -184,6 +184,8 @@ scene('a guest keeps its copy if --force-new-cluster has removed it', async (sta
   await server.start();
   await until('an invitation', () => ctl(server, 'member', 'invite'));
   await assert.rejects(open({ join: link, offline: false }), { kind: 'MemberRemoved' });
+  // A new invitation does not replace the copy either.
+  await assert.rejects(open({ offline: false }), { kind: 'MemberRemoved' });
   assert.equal((await foldersIn(join(stage.dir, 'guest'))).length, 1);
 });
 

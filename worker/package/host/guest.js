@@ -48,6 +48,7 @@ const LINK = /[#&?]join=/;
 const UNINVITED = 'kvorum: this member needs an invitation';
 const REMOVED =
   'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
+const REMOVED_WITH_COPY = `kvorum: the member has been permanently removed from the cluster. ${REMOVED_BY_FORK}. To join as a new member, delete the directory or choose another one`;
 const TIMED_OUT = 'etcdserver: request timed out';
 const closedError = () => new EtcdError(Code.Aborted, 'this client is closed');
 const otherUserError = () =>
@@ -72,7 +73,7 @@ const isSame = (one, other) => one.relay[0] === other.relay[0] && one.cluster ==
 /** The error for the reason with which a member has ended. @param {string} reason */
 function endError(reason) {
   if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
-  return errorOfEnded(isRemovalByFork(reason) ? `${REMOVED}. ${REMOVED_BY_FORK}` : REMOVED);
+  return errorOfEnded(isRemovalByFork(reason) ? REMOVED_WITH_COPY : REMOVED);
 }
 
 /** @param {string} reason */
@@ -155,7 +156,7 @@ export class Guest {
     try {
       if (copy) await this.#run(copy, joining);
     } catch (error) {
-      if (!isRemoval(error) && !isUninvited(error)) throw error;
+      if (!this.#mayRejoinAfter(error)) throw error;
     }
     if (this.#phase.name === 'starting') await this.#joinByInvitation(joining);
     onWake(() => this.#cluster?.asked?.post({ type: 'wake' }), this.#closed.signal);
@@ -318,7 +319,7 @@ export class Guest {
     try {
       if (!(await this.#directory?.isOfRemovedMember())) return await this.#run(address, joining);
     } catch (error) {
-      if (!isRemoval(error)) throw error;
+      if (!isRemoval(error) || !this.#mayRejoinAfter(error)) throw error;
     }
     if (!(await this.#canReturn())) throw errorOfEnded(REMOVED);
     await this.#directory?.wipe();
@@ -333,6 +334,12 @@ export class Guest {
     } finally {
       await this.#directory?.deleteCopy();
     }
+  }
+
+  /** A new member replaces the copy, which a forced cluster may lack. Only its user may decide that. @param {any} error */
+  #mayRejoinAfter(error) {
+    const keepsCopy = this.#directory && isRemovalByFork(error?.message);
+    return (isRemoval(error) && !keepsCopy) || isUninvited(error);
   }
 
   /** Whether a removed member can get an invitation that it has not had. */
@@ -444,7 +451,7 @@ export class Guest {
 
   /** Handles the end of a member that has served. @param {EtcdError} error */
   async #handleEnd(error) {
-    const mayReturn = !this.#hasAskedToLeave && (isRemoval(error) || isUninvited(error));
+    const mayReturn = !this.#hasAskedToLeave && this.#mayRejoinAfter(error);
     await this.#stop(
       mayReturn
         ? { name: 'rejoining', error: awayError('is joining again') }
@@ -470,6 +477,7 @@ export class Guest {
       } catch (/** @type {any} */ failure) {
         if (isKind(failure, 'ClusterReplaced') || (!this.#canAsk && isRefusal(failure)))
           return failure;
+        if (isRemoval(failure) && !this.#mayRejoinAfter(failure)) return failure;
         this.#enter(
           { name: 'away', error: awayError(`cannot join again: ${failure?.message}`) },
           undefined,
