@@ -6,7 +6,7 @@ import { ctl } from '../lib/etcdctl.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { startSlowLine } from '../lib/slow_line.mjs';
 import { until } from '../lib/until.mjs';
-import { Site } from './tabs/browsers.mjs';
+import { Site, ownsLock } from './tabs/browsers.mjs';
 
 async function start(stage) {
   stage.expects(...HUB_GONE);
@@ -78,13 +78,24 @@ scene('a hidden tab ends its presence when it is closed', async (stage) => {
   const { server, tab } = await start(stage);
   const people = () => server.etcdctl.run('get', '--prefix', '--keys-only', 'here/');
   const owner = await tab();
-  for (let count = 0; count < 4; count += 1) {
-    const page = await tab();
-    await page.evaluate("etcd.present('here/ann', '', { ttl: 3600 }).then(() => {})");
+  await owner.evaluate(
+    "void (new BroadcastChannel('hidden').onmessage = ({ data }) => (globalThis.last = data))",
+  );
+  // Chromium closes a page without `pagehide` if it does not answer within half a second. Such a tab
+  // stays present for its lease, and does not count.
+  for (let count = 0, hidden = 0; hidden < 3; count += 1) {
+    const [page, key] = [await tab(), `here/${count}/ann`];
+    await page.evaluate(`etcd.present('${key}', '', { ttl: 3600 }).then(() => {})`);
+    await page.evaluate(
+      `addEventListener('pagehide', () => new BroadcastChannel('hidden').postMessage('${key}'))`,
+    );
     await owner.bringToFront();
+    await until('the handover', () => owner.evaluate(ownsLock, 'd'));
     await page.evaluate("etcd.get('k')");
-    await page.close({ runBeforeUnload: true });
-    await until('the end of the presence', async () => (await people()) === '');
+    await Promise.all([page.waitForEvent('close'), page.close({ runBeforeUnload: true })]);
+    if ((await owner.evaluate('globalThis.last')) !== key) continue;
+    hidden += 1;
+    await until('the end of the presence', async () => !(await people()).includes(key));
   }
 });
 

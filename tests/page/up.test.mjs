@@ -11,6 +11,7 @@ import { need } from '../lib/env.mjs';
 import { Etcdctl } from '../lib/etcdctl.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const NOTICE = '[data-notice=building]';
 const CARGO = `#!/bin/sh
@@ -79,8 +80,11 @@ scene(
     // Unlike a read, a write is not sent again.
     await etcdctl.run('put', 'size', 'large');
     assert.equal(await etcdctl.run('get', 'color'), 'color\nred\n');
-    await tab.page.locator(NOTICE).waitFor({ state: 'detached' });
-    assert.equal(await tab.page.locator('[data-notice]').count(), 0);
+    // After a slow start of the hub, the page says that it is down until its next attempt.
+    await until('the end of all notices', async () => {
+      assert.deepEqual(await tab.page.locator('[data-notice]').allInnerTexts(), []);
+      return true;
+    });
   },
   { chromium: 'its site is not adapted for the driver of Firefox' },
 );

@@ -122,11 +122,11 @@ export class Site {
   }
 }
 
-function ownsLock() {
+export function ownsLock(dir = 'data') {
   const own = crypto.randomUUID();
   return navigator.locks.request(own, async () => {
     const { held } = await navigator.locks.query();
     const holderOf = (lock) => held.find(({ name }) => name === lock)?.clientId;
-    return holderOf('kvorum:data') === holderOf(own);
+    return holderOf(`kvorum:${dir}`) === holderOf(own);
   });
 }

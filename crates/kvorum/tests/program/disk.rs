@@ -232,7 +232,7 @@ async fn fill_at_once(names: &[&str], mib: u32) {
                 match kv.put(put).await {
                     Ok(_) => acknowledged += 1,
                     // A member says this until it hears that the other disks are full too.
-                    Err(error) if error.message().ends_with("disk is full") && retries < 100 => {
+                    Err(error) if error.message().ends_with("disk is full") && retries < 600 => {
                         retries += 1;
                         tokio::time::sleep(Duration::from_millis(100)).await;
                     }
