@@ -94,6 +94,7 @@ describe('close', { concurrency: true }, () => {
     const etcd = kvorum.connect(`http://127.0.0.1:${port}`);
     const errors = Array.from({ length: 100 }, () => failureOf(etcd.put('a', '')));
     await etcd.close();
-    assert.ok((await Promise.all(errors)).slice(2).every(({ notApplied }) => notApplied));
+    // The end of the wait may interrupt an attempt.
+    assert.ok((await Promise.all(errors)).filter(({ notApplied }) => !notApplied).length <= 2);
   });
 });
