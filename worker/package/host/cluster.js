@@ -1,6 +1,7 @@
 // The way to members in this process. The newest leader is asked, and another one when it is gone.
 
 import { Code, EtcdError } from '../client/error.js';
+import { sizeError } from './request-size.js';
 import { errorOfEnded } from './starts.js';
 
 // In protobuf, which is for paths of gRPC, or in JSON for those of the gateway.
@@ -48,6 +49,9 @@ export class Cluster {
     return new Promise((resolve, reject) => {
       const [member] = this.#members;
       if (!member) throw errorOfEnded(this.#why);
+      const message = said(request);
+      const refusal = sizeError(message);
+      if (refusal) throw refusal;
       this.#last += 1;
       const id = this.#last;
       const abort = () => {
@@ -57,7 +61,7 @@ export class Cluster {
       signal?.addEventListener('abort', abort);
       this.#calls.set(id, { member, resolve, reject, signal, abort });
       this.hold(1);
-      member.post({ type: 'ask', session: CALLS, id, path, request: said(request), token });
+      member.post({ type: 'ask', session: CALLS, id, path, request: message, token });
     });
   }
 
@@ -70,14 +74,18 @@ export class Cluster {
       return { say() {}, pause() {}, end() {} };
     }
     this.#streams.set(session, { member, hear, lost });
+    const end = () => this.#streams.delete(session) && member.post({ type: 'end', session });
     const say = (message) => {
-      member.post({ type: 'ask', session, id: 0, path, request: said(message), token });
+      const text = said(message);
+      const refusal = sizeError(text);
+      if (!refusal) member.post({ type: 'ask', session, id: 0, path, request: text, token });
+      else queueMicrotask(() => end() !== false && lost(refusal));
     };
     if (request !== undefined) say(request);
     return {
       say,
       pause: (isHeld) => this.#streams.has(session) && member.post({ type: 'hold', session, isHeld }),
-      end: () => this.#streams.delete(session) && member.post({ type: 'end', session }),
+      end,
     };
   }
 
