@@ -3,6 +3,7 @@
 import { FUNCTION, NUMBER } from '../client/option-types.js';
 import { toText } from '../client/bytes.js';
 import { Code } from '../client/error.js';
+import { anySignal } from '../client/signals.js';
 import { Keys, keysWith } from './keys.js';
 
 /** @typedef {import('./unstorage.js').Driver} Driver */
@@ -127,7 +128,7 @@ export function driver(etcd, options = {}) {
       const over = new AbortController();
       const started = keys.all().map((store) => {
         // Node warns of many listeners on one signal.
-        const signal = AbortSignal.any([over.signal]);
+        const signal = anySignal([over.signal]);
         return { store, signal, watch: store.watch('', { prefix: true, signal }) };
       });
       await Promise.all(started.map(({ watch }) => watch.ready)).catch((error) => {

@@ -11,6 +11,7 @@ import { Lease } from './lease.js';
 import { sleep } from './pauses.js';
 import { firstOf, keyDeleted, release, whileLeased } from './recipes.js';
 import { repeat } from './repeat.js';
+import { anySignal } from './signals.js';
 
 const LEASE_SECONDS = 10;
 /** The time for which the last check of a lock waits for the cluster, and a release during `close`. */
@@ -86,13 +87,13 @@ export class Claim {
    */
   async take(value, { ttl = LEASE_SECONDS, signal: given }, waits) {
     const { etcd, time } = this.#parts;
-    const signal = given ? AbortSignal.any([given, this.signal]) : this.signal;
+    const signal = anySignal([given, this.signal]);
     try {
       const enter = () => this.#enter(value, ttl, signal, waits);
       this.#place = await repeat(enter, time, { signal });
       if (!this.#place) return false;
       const { revision, lease } = this.#place;
-      const either = AbortSignal.any([signal, lease.signal]);
+      const either = anySignal([signal, lease.signal]);
       if (waits)
         await whileLeased(() => firstOf(etcd, `${this.#name}/`, revision, either), either, time);
       this.signal.throwIfAborted();

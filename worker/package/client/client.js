@@ -52,11 +52,11 @@ export class Client {
   #pinned;
   #over = new AbortController();
   #giveUp = new AbortController();
-  #ended; // aborted when this client is closed, or the one that it was made of
+  #closedBy; // the signals of this client's end, and of the end of those that it was made of
 
   /**
-   * `server` is for others, if there is one, and ends with this client. `outer` is aborted when all
-   * clients of this way end. `time` runs all timers of this client.
+   * `server` is for others, if there is one, and ends with this client. One of the signals in `outer` is aborted
+   * when all clients of this way end. `time` runs all timers of this client.
    */
   constructor(way, server, time = REAL_TIME, outer = undefined, calls = Calls.on(way, time)) {
     this.#calls = calls;
@@ -64,7 +64,7 @@ export class Client {
     this.#time = time;
     this.#ownsTime = !outer;
     this.#server = server;
-    this.#ended = outer ? AbortSignal.any([this.#over.signal, outer]) : this.#over.signal;
+    this.#closedBy = [this.#over.signal, ...(outer ?? [])];
   }
 
   get url() {
@@ -106,7 +106,7 @@ export class Client {
   watch(key, options = {}) {
     options = checkOptions('watch', options);
     const retries = new Retries(this.#time, options);
-    return typedWatch(new Watch(this.#calls, retries, key, options, false, this.#ended), options.as);
+    return typedWatch(new Watch(this.#calls, retries, key, options, false, this.#closedBy), options.as);
   }
 
   live(key, options = {}) {
@@ -125,7 +125,7 @@ export class Client {
         new Watch(this.#calls, retries, key, { ...range, revision, signal }, true, undefined, clusterId)),
       range: () => rangeOf(this.#calls.namespace, key, range),
       calls: this.#calls,
-      closed: this.#ended,
+      closedBy: this.#closedBy,
       time: this.#time,
     }, options);
   }
@@ -149,12 +149,12 @@ export class Client {
     options = checkOptions('present', options);
     const etcd = this.#ofThisUser();
     const { way, namespace } = etcd.#calls;
-    const parts = { etcd, way, namespace, time: this.#time, closed: etcd.#ended };
+    const parts = { etcd, way, namespace, time: this.#time, closedBy: etcd.#closedBy };
     return present(parts, key, value, options);
   }
 
   namespace(prefix) {
-    return new Client(this.#way, undefined, this.#time, this.#ended, this.#calls.within(keyOf(prefix)));
+    return new Client(this.#way, undefined, this.#time, this.#closedBy, this.#calls.within(keyOf(prefix)));
   }
 
   async compact(revision, options = {}) {
@@ -295,8 +295,8 @@ export class Client {
     const { users, session } = this.#calls;
     if (!users) return this;
     if (this.#pinned?.#calls.session !== session) {
-      const ended = AbortSignal.any([this.#ended, session.ended]);
-      this.#pinned = new Client(this.#way, undefined, this.#time, ended, this.#calls.pinned());
+      const outer = [...this.#closedBy, session.ended];
+      this.#pinned = new Client(this.#way, undefined, this.#time, outer, this.#calls.pinned());
     }
     return this.#pinned;
   }

@@ -9,6 +9,7 @@ import { PRESENT } from './presence.js';
 import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
 import { bodyOf } from './request-id.js';
 import { refusal, withRetryAfter } from './retries.js';
+import { withSignals } from './signals.js';
 import { Health, Watchdog, isRepeatable } from './stalls.js';
 import { REAL_TIME } from './time.js';
 
@@ -29,7 +30,7 @@ export class Gateway {
   capabilities = { isStore: false };
   offersSocket = false;
   #health = new Health(async (server, waiter, signal) => (
-    (await this.#probe(server, waiter, AbortSignal.any([signal, this.#open.signal])))?.status < 500));
+    (await this.#whileOpen(signal, (either) => this.#probe(server, waiter, either)))?.status < 500));
   #urls;
   #headers;
   #token;
@@ -73,12 +74,16 @@ export class Gateway {
 
   /** `token` is a user's, as etcd gave it. */
   async call(path, request, signal, token) {
-    if (!this.#watchdog || !isRepeatable(path)) return this.#call(path, request, signal, token);
+    const send = (either) => this.#call(path, request, either, token);
+    if (!this.#watchdog || !isRepeatable(path)) return this.#whileOpen(signal, send);
     const call = new AbortController();
     const abort = (error) => call.abort(error);
     const release = this.#watchdog.guard({ server: this.url, key: request.key, token, abort });
-    const either = signal ? AbortSignal.any([signal, call.signal]) : call.signal;
-    return this.#call(path, request, either, token).finally(() => release(signal?.aborted));
+    return withSignals([signal, call.signal, this.#open.signal], send).finally(() => release(signal?.aborted));
+  }
+
+  #whileOpen(signal, work) {
+    return withSignals([signal, this.#open.signal], work);
   }
 
   async #call(path, request, signal, token) {
@@ -124,7 +129,7 @@ export class Gateway {
       over.signal.throwIfAborted();
       if (protocols) return this.#listen(path, request, say, over.signal, protocols, pulse, token, stream);
       if (path === CHANNEL) throw noChannel();
-      return this.#lines(path, request, say, over.signal, token, pulse);
+      return this.#whileOpen(over.signal, (either) => this.#lines(path, request, say, either, token, pulse));
     };
     const answers = open();
     answers.finally(() => pulse.stop()).then(
@@ -171,7 +176,6 @@ export class Gateway {
   }
 
   async #post(path, request, signal, token) {
-    const signals = [this.#open.signal, ...(signal ? [signal] : [])];
     const [server] = this.#urls;
     // As a method of another object a platform's own refuses to work.
     const fetch = this.#fetch ?? globalThis.fetch;
@@ -181,7 +185,7 @@ export class Gateway {
         method: 'POST',
         headers: this.#headersWith(token),
         body: bodyOf(path, request),
-        signal: AbortSignal.any(signals),
+        signal,
         // A page that closes revokes the leases of its presences.
         ...(path === '/v3/lease/revoke' && globalThis.document && { keepalive: true }),
       });
@@ -222,7 +226,7 @@ export class Gateway {
     const late = new AbortController();
     const timer = REAL_TIME.setTimeout(() => late.abort(), REASON_MS);
     const { key } = request.create_request ?? request;
-    const response = await this.#probe(server, { key, token }, AbortSignal.any([late.signal, this.#open.signal]));
+    const response = await this.#whileOpen(late.signal, (either) => this.#probe(server, { key, token }, either));
     REAL_TIME.clearTimeout(timer);
     if (!response) return lost;
     const { status, headers } = response;

@@ -17,6 +17,7 @@ import { keyOf } from './keys.js';
 import { shown } from './options.js';
 import { Overlay } from './overlay.js';
 import { Retries } from './retries.js';
+import { anySignal, withSignals } from './signals.js';
 import { REAL_TIME } from './time.js';
 import { typed } from './values.js';
 
@@ -31,7 +32,7 @@ import { typed } from './values.js';
  * @property {(revision: number, signal: AbortSignal, retries: Retries) => AsyncIterable<RawEvent[]> & { resumedAt: number }} watch
  * @property {() => import('./keys.js').Range} range
  * @property {import('./calls.js').Calls} calls
- * @property {AbortSignal} closed is aborted when the client is closed
+ * @property {AbortSignal[]} closedBy one of these is aborted when the client is closed
  * @property {import('./time.js').Time} time
  */
 
@@ -259,13 +260,9 @@ export class Live {
 
   /** @param {AbortController} controller */
   async #follow(controller) {
-    const { calls, range, watch, closed, time } = this.#source;
+    const { calls, range, watch, closedBy, time } = this.#source;
     const { signal: userSignal } = this.#options;
-    const signal = AbortSignal.any([
-      controller.signal,
-      closed,
-      ...(userSignal ? [userSignal] : []),
-    ]);
+    const signal = anySignal([controller.signal, ...closedBy, userSignal]);
     const retries = new Retries(
       time,
       this.#options,
@@ -340,7 +337,7 @@ export class Live {
     this.#report(false);
     const listeners = [...this.#listeners];
     const { onEnd, signal } = this.#options;
-    const isClosed = this.#source.closed.aborted;
+    const isClosed = this.#source.closedBy.some(({ aborted }) => aborted);
     const hasFailed = !isClosed && !signal?.aborted;
     if (hasFailed && (onEnd || (this.#wasDropped && !this.#value))) {
       [this.#entries, this.#revision] = [[], -1];
@@ -370,7 +367,9 @@ export class Live {
       return late.abort(new EtcdError(Code.Unavailable, text));
     };
     let timer = REAL_TIME.setTimeout(check, this.#readMs);
-    const answer = this.#source.read(AbortSignal.any([signal, late.signal]), this.#capacity);
+    const answer = withSignals([signal, late.signal], (either) =>
+      this.#source.read(either, this.#capacity),
+    );
     return answer.finally(() => REAL_TIME.clearTimeout(timer));
   }
 

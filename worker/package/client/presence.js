@@ -14,6 +14,7 @@ import { LEAVE } from './protocol.js';
 import { deleted, release } from './recipes.js';
 import { repeat } from './repeat.js';
 import { Retries, routine } from './retries.js';
+import { anySignal } from './signals.js';
 import { ttlField } from './ttl.js';
 
 /**
@@ -24,7 +25,7 @@ import { ttlField } from './ttl.js';
  * @property {import('./way.js').Way} way
  * @property {import('./keys.js').Key} namespace
  * @property {import('./time.js').Time} time
- * @property {AbortSignal} closed
+ * @property {AbortSignal[]} closedBy
  */
 
 /** The path of a store's socket. */
@@ -86,7 +87,7 @@ class Keeper {
     const id = crypto.getRandomValues(new Uint32Array(2)).join();
     this.#request = { key: toBase64(key), value: toBase64(value), id };
     this.#retries = retries;
-    this.signal = AbortSignal.any([this.#over.signal, parts.closed]);
+    this.signal = anySignal([this.#over.signal, ...parts.closedBy]);
   }
 
   /** Resolves when the key is there. @param {AbortSignal} [signal] */
@@ -171,7 +172,7 @@ class Keeper {
     const { etcd, time } = this.#parts;
     const lease = await etcd.lease(this.#ttl, { signal: this.signal });
     this.#lease = lease;
-    const signal = AbortSignal.any([this.signal, lease.signal]);
+    const signal = anySignal([this.signal, lease.signal]);
     const page = globalThis.document?.defaultView;
     /** @type {Promise<unknown> | undefined} Set once the page is hidden, from where its user may go back. */
     let shownAgain;

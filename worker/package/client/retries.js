@@ -6,6 +6,7 @@
 //   a routine error   20 ms, every other time: a new token or socket could expire during a long pause
 
 import { Code } from './error.js';
+import { linkSignals } from './signals.js';
 
 /** @typedef {import('../index.js').RetryOptions} RetryOptions */
 
@@ -122,12 +123,11 @@ export class Retries {
       Math.min(this.#next(isRefusal(error)), this.#wasPrompt ? FIRST_MS : Infinity),
       demanded && demanded * (1 + SPREAD * time.random()),
     );
-    // Node warns of many listeners on one signal.
-    const own = ms > SHORT_OUTAGE_MS && signal ? AbortSignal.any([signal]) : undefined;
+    const link = ms > SHORT_OUTAGE_MS ? linkSignals([signal]) : undefined;
     const page = demanded ? undefined : globalThis.document?.defaultView;
     const cancel = () => {
       time.clearTimeout(timer);
-      own?.removeEventListener('abort', wake);
+      link?.unlink();
       page?.removeEventListener('online', wake);
     };
     const wake = () => {
@@ -135,7 +135,7 @@ export class Retries {
       then();
     };
     const timer = time.setPause(wake, ms);
-    own?.addEventListener('abort', wake);
+    link?.signal.addEventListener('abort', wake);
     page?.addEventListener('online', wake);
     return { cancel, unref: () => timer.unref?.() };
   }

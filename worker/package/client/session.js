@@ -17,6 +17,7 @@ import { hadNoEffect, isTransientRefusal, unknownOutcome, withOutcome } from './
 import { pauses, sleep } from './pauses.js';
 import { Reach } from './reach.js';
 import { demandedMs, isRoutine } from './retries.js';
+import { withSignals } from './signals.js';
 import { withLeases } from './ttl.js';
 import { extendRequest } from './worker-requests.js';
 import { WriteQueue } from './write-queue.js';
@@ -290,7 +291,7 @@ export class Session {
         : { path: call.path, message: call.request };
       try {
         if (write && this.#reach?.isInDoubt) await this.#reach.check(signal);
-        const answer = await way.call(path, message, this.#signalOf(call, write), undefined, write);
+        const answer = await this.#attempt(path, message, signal, write);
         if (method === 'get' && way.capabilities.isStore) this.clusterId = clusterIdOf(answer);
         if (write) this.#reach?.noteWrite();
         if (write) this.writeAnswers += 1;
@@ -331,10 +332,12 @@ export class Session {
     return undefined;
   }
 
-  /** @param {Call} call @param {Write} [write] */
-  #signalOf({ signal }, write) {
-    if (!write || !this.#backlog || write.lane === SOCKET) return signal;
-    const stalled = (write.cancel ??= new AbortController()).signal;
-    return signal ? AbortSignal.any([signal, stalled]) : stalled;
+  /** @param {string} path @param {any} message @param {AbortSignal} [signal] @param {Write} [write] */
+  #attempt(path, message, signal, write) {
+    /** @param {AbortSignal} [ended] */
+    const send = (ended) => this.way.call(path, message, ended, undefined, write);
+    if (!write || !this.#backlog || write.lane === SOCKET) return send(signal);
+    write.cancel ??= new AbortController();
+    return withSignals([signal, write.cancel.signal], send);
   }
 }

@@ -6,6 +6,7 @@ import { isKind, kindOfText } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { rangeOf } from './keys.js';
 import { eventOf, revisionOf } from './messages.js';
+import { linkSignals } from './signals.js';
 import { TOO_FAR_BEHIND, WatchPause } from './watch-pause.js';
 
 const PATH = '/v3/watch';
@@ -42,6 +43,7 @@ export class Watch {
   #readers = []; // who waits for an event
   #end = null; // { error } once it is over
   #closed;
+  #unlink;
   #clusterId; // of the history that `#next` belongs to
   #retries;
   #pause; // before the next attempt
@@ -62,15 +64,17 @@ export class Watch {
   });
 
   /**
-   * `whole`: not each event, but lists that have all events of each revision in them. `closed` is
-   * aborted with the client.
+   * `whole`: not each event, but lists that have all events of each revision in them. One of the signals
+   * in `closedBy` is aborted with the client.
    */
-  constructor({ way, namespace }, retries, key, options = {}, whole = false, closed = undefined, clusterId = undefined) {
+  constructor({ way, namespace }, retries, key, options = {}, whole = false, closedBy = undefined, clusterId = undefined) {
     this.#clusterId = clusterId;
     this.#way = way;
-    this.#closed = closed && AbortSignal.any([closed]);
-    if (closed) {
-      this.#closed.onabort = () => {
+    if (closedBy) {
+      const { signal: closed, unlink } = linkSignals(closedBy);
+      this.#closed = closed;
+      this.#unlink = unlink;
+      closed.onabort = () => {
         if (isKind(closed.reason, 'Closed')) this.#finish(this.#endsQuietly ? undefined : closed.reason);
         else if (this.#pause && this.#endsQuietly) this.#finish();
       };
@@ -255,7 +259,7 @@ export class Watch {
     if (this.#end) return;
     this.#end = { error };
     this.#pause?.cancel();
-    if (this.#closed) this.#closed.onabort = null;
+    this.#unlink?.();
     this.#signal?.removeEventListener('abort', this.#abort);
     this.#stop();
     this.#created.reject(error ?? new EtcdError(Code.Canceled, 'the watch is closed', { kind: 'Closed' }));

@@ -1,0 +1,119 @@
+// A client that lives for months keeps level memory.
+
+import assert from 'node:assert/strict';
+import { queryObjects, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+import { LONG, scene } from '../lib/scene.mjs';
+import { sleep } from '../lib/until.mjs';
+import { kvorum } from './installed.mjs';
+
+setFlagsFromString('--expose-gc');
+const gc = runInNewContext('gc');
+
+// Node keeps an entry for each call of this, which `queryObjects` does not count.
+delete AbortSignal.any;
+
+const CALLERS = 16;
+const ROUNDS = 200;
+
+async function memory() {
+  // Finalizers run between the collections.
+  for (let count = 0; count < 4; count += 1) {
+    gc();
+    await sleep(20);
+  }
+  return process.memoryUsage();
+}
+
+async function repeat(rounds, round) {
+  let next = 0;
+  const caller = async () => {
+    while (next < rounds) await round(next++);
+  };
+  await Promise.all(Array.from({ length: CALLERS }, caller));
+}
+
+async function objects() {
+  await memory();
+  return queryObjects(Object);
+}
+
+/** Caches and connections also take objects, but only once. So one level run of several is enough. */
+async function assertLevel(name, rounds) {
+  const kept = [];
+  let before = await objects();
+  while (kept.length < 4) {
+    for (const round of rounds) await repeat(ROUNDS, round);
+    const after = await objects();
+    kept.push(after - before);
+    if (Math.abs(after - before) < ROUNDS / 2) return;
+    before = after;
+  }
+  assert.fail(`${ROUNDS} rounds of ${name} keep ${kept.join(', ')} objects`);
+}
+
+/** Work that comes and goes, with a signal that the application keeps. */
+function roundsOf(etcd) {
+  const { signal } = new AbortController();
+  const tenant = (number) => etcd.namespace(`tenant/${number}/`);
+  return [
+    (number) => tenant(number).get('key', { signal }),
+    (number) => tenant(number).put('key', '', { signal }),
+    async (number) => {
+      const watch = tenant(number).watch('key');
+      await watch.ready;
+      watch.close();
+    },
+    async (number) => {
+      for await (const kvs of tenant(number).live('', { prefix: true, signal })) return kvs;
+      return undefined;
+    },
+    (number) => tenant(number).lock('lock', () => {}, { signal }),
+    async (number) => (await tenant(number).present('here', '', { signal })).leave(),
+  ];
+}
+
+async function clients(stage) {
+  const [server] = await stage.servers(['a']);
+  const all = { local: await kvorum.open(), remote: kvorum.connect(server.url) };
+  for (const etcd of Object.values(all)) stage.others.unshift({ end: () => etcd.close() });
+  return all;
+}
+
+scene(
+  'calls, namespaces, watches, views, locks and presences leave nothing behind',
+  async (stage) => {
+    const { local, remote } = await clients(stage);
+    await assertLevel('open()', roundsOf(local));
+    await assertLevel('connect()', roundsOf(remote).slice(0, LONG ? undefined : 1));
+  },
+);
+
+scene(
+  'the heap stays level over a million calls',
+  async (stage) => {
+    for (const [way, etcd] of Object.entries(await clients(stage))) {
+      const [get] = roundsOf(etcd);
+      await repeat(10_000, get);
+      const before = (await memory()).heapUsed;
+      await repeat(1_000_000, get);
+      const kept = (await memory()).heapUsed - before;
+      assert.ok(kept < 4_000_000, `the ${way} client keeps ${kept} bytes`);
+    }
+  },
+  { long: true, timeout: 3_600_000 },
+);
+
+scene('a request that is far too large takes no memory of a member', async (stage) => {
+  const etcd = await kvorum.open();
+  stage.others.unshift({ end: () => etcd.close() });
+  const size = 64 * 1024 * 1024;
+  const tooLarge = { kind: 'RequestTooLarge' };
+  const before = (await memory()).external;
+  await assert.rejects(etcd.put('key', new Uint8Array(size)), { ...tooLarge, notApplied: true });
+  await assert.rejects(etcd.call('kv/range', { key: 'AAAA'.repeat(size / 4) }), tooLarge);
+  await assert.rejects(etcd.watch('k'.repeat(size / 4)).ready, tooLarge);
+  assert.ok((await memory()).external - before < size / 4);
+  await etcd.put('key', 'small');
+});
