@@ -1,4 +1,4 @@
-// The rules for scripts that are pasted into the terminal.
+// The rules for scripts that are pasted into the terminal, or that the page sends to it.
 
 /** Matches a backslash with what it escapes, and quoted text, closed or not. */
 const QUOTED = /\\.|'[^']*'?|"(?:\\.|[^"\\])*"?/gs;
@@ -11,6 +11,16 @@ const QUOTED = /\\.|'[^']*'?|"(?:\\.|[^"\\])*"?/gs;
 export function continues(line) {
   const bare = line.replace(/\s\\\s+$/, ' \\').replace(QUOTED, 'x');
   return bare.endsWith('\\') && !/(^|\s)#/.test(bare);
+}
+
+/**
+ * Splits a command from the lines of its here-document, if it has one that ends with the text.
+ * @param {string} text
+ * @returns {{line: string, input?: string[]}}
+ */
+export function splitHereDocument(text) {
+  const found = /^(?<line>.*) <<'(?<end>\w+)'\n(?<input>[^]*)\n\k<end>$/.exec(text)?.groups;
+  return found ? { line: found.line, input: found.input.split('\n') } : { line: text };
 }
 
 /**

@@ -4,7 +4,7 @@
 // member would.
 
 import { define, restoreEnded } from './manifest.js';
-import { continues, dropRestOfPaste, withPaste } from './paste.js';
+import { continues, dropRestOfPaste, splitHereDocument, withPaste } from './paste.js';
 import { loadModule } from '../scripts/wasm.js';
 
 const module = loadModule('terminal');
@@ -23,6 +23,7 @@ const REMEMBERED = 'kvorum/terminal';
 const INTERRUPTED = 130;
 /** What may follow is shown up to this many words. */
 const OFFERS = 60;
+const SHELL = '$ ';
 /** The prompt for the rest of a line that ends with a backslash. */
 const MORE = '> ';
 
@@ -59,6 +60,7 @@ class Job {
   }
 
   line() {
+    if (this.input) return Promise.resolve(this.input.shift());
     return this.terminal.read({ placeholder: 'the command reads; Ctrl-D ends that' });
   }
 
@@ -108,7 +110,7 @@ class Terminal extends HTMLElement {
   static observedAttributes = ['run'];
 
   attributeChangedCallback(_name, _before, line) {
-    if (line && this.input) this.enter([line]);
+    if (line && this.input) this.send(line);
   }
 
   connectedCallback() {
@@ -130,6 +132,8 @@ class Terminal extends HTMLElement {
     this.chars = 0;
     /** Lines that nobody has read yet; undefined is the end of input. */
     this.typed = [];
+    /** Commands from the page. They wait for the shell, and are never the input of a command. */
+    this.sent = [];
     this.history = remembered();
     this.place = this.history.length;
     this.querySelector('form').addEventListener('submit', (event) => {
@@ -141,7 +145,7 @@ class Terminal extends HTMLElement {
     this.input.addEventListener('input', () => this.offer([]));
     this.input.addEventListener('paste', (event) => this.paste(event));
     this.say(WELCOME, 'note');
-    if (this.getAttribute('run')) this.enter([this.getAttribute('run')]);
+    if (this.getAttribute('run')) this.send(this.getAttribute('run'));
     this.focus();
     this.shell().catch((error) => this.say(`The terminal has failed: ${error}\n`, 'err'));
   }
@@ -149,6 +153,7 @@ class Terminal extends HTMLElement {
   /** The page removes the terminal at a logout, and nothing of it is left for the next user. */
   disconnectedCallback() {
     this.typed = [];
+    this.sent = [];
     this.front?.interrupt();
     for (const stop of this.jobs.querySelectorAll('button')) stop.click();
     module.then(({ forget }) => forget());
@@ -163,7 +168,7 @@ class Terminal extends HTMLElement {
     await module;
     for (;;) {
       if (this.typed.length === 0) this.pastedLast = undefined;
-      let line = await this.read({ prompt: '$ ' });
+      let line = await this.read({ prompt: SHELL });
       // A line that ends with a backslash continues: its `--endpoints` apply to the next one.
       while (continues(line ?? '')) {
         const rest = await this.read({ prompt: MORE });
@@ -176,10 +181,11 @@ class Terminal extends HTMLElement {
   }
 
   /** Ends with the command, or once it runs on beside the prompt. */
-  async run(line) {
+  async run(text) {
+    const { line, input } = splitHereDocument(text);
     const { run, runsOn } = await module;
     await restoreEnded();
-    const job = new Job(this, line);
+    const job = Object.assign(new Job(this, line), { input });
     const ended = run(line, job).then((code) => {
       if (code !== 0 && code !== INTERRUPTED) this.say(`exit code ${code}\n`, 'code', job);
       if (code !== 0 && !job.isBehind) dropRestOfPaste(this);
@@ -223,10 +229,19 @@ class Terminal extends HTMLElement {
     this.feed();
   }
 
+  send(line) {
+    this.sent.push(line);
+    if (this.reader && this.reader.prompt !== SHELL) {
+      this.say(`This runs after the command that waits for your input; Ctrl-C ends that one: ${line}\n`, 'note');
+    }
+    this.feed();
+  }
+
   feed() {
     const { reader } = this;
-    if (!reader || this.typed.length === 0) return;
-    const line = this.typed.shift();
+    const lines = this.typed.length === 0 && reader?.prompt === SHELL ? this.sent : this.typed;
+    if (!reader || lines.length === 0) return;
+    const line = lines.shift();
     this.reader = null;
     this.prompt.textContent = '';
     this.input.placeholder = '';

@@ -29,7 +29,10 @@ impl<'a> Pipeline<'a> {
         for (index, letter) in line.char_indices() {
             let before = std::mem::replace(&mut previous, letter);
             match (quote, letter) {
-                (None | Some('"'), _) if before == '\\' => previous = '_',
+                (None | Some('"' | '$'), _) if before == '\\' => previous = '_',
+                // `$'…'` has escapes, and ends with a plain quote.
+                (None, '\'') if before == '$' => quote = Some('$'),
+                (Some('$'), _) => quote = quote.filter(|_| letter != '\''),
                 (Some(open), _) if open == letter => quote = None,
                 (Some(_), _) => {}
                 (None, '"' | '\'') => quote = Some(letter),

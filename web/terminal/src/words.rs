@@ -30,8 +30,11 @@ pub(crate) fn split(line: &str, lookup: Lookup<'_>) -> Result<Vec<String>, Strin
         };
         match letter {
             '}' if is_brace_expansion(&bare) => return Err(no_shell('{')),
-            '$' if let Some(quote) = letters.next_if(|next| "'\"".contains(*next)) => {
-                return Err(format!("${quote}…{quote} is not understood here"));
+            '$' if letters.next_if_eq(&'\'').is_some() => {
+                *word.get_or_insert_default() += &escaped(&mut letters)?;
+            }
+            '$' if letters.peek() == Some(&'"') => {
+                return Err("$\"…\" is not understood here".into());
             }
             '~' if word.is_none() && letters.peek().is_none_or(|next| "/ ".contains(*next)) => {
                 word = Some(HOME.into());
@@ -102,6 +105,34 @@ fn quoted(
     }
 }
 
+/// Reads the rest of `$'…'`, in which a backslash begins an escape.
+fn escaped(letters: &mut Peekable<Chars<'_>>) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let mut next = || letters.next().ok_or("a quote is not closed");
+    loop {
+        let letter = match next()? {
+            '\'' => break,
+            '\\' => match next()? {
+                'n' => '\n',
+                'r' => '\r',
+                't' => '\t',
+                letter @ ('\\' | '\'' | '"') => letter,
+                'x' => {
+                    let digits = next()?.to_digit(16).zip(next()?.to_digit(16));
+                    let (high, low) = digits.ok_or("\\x needs two hexadecimal digits here")?;
+                    bytes.push((high << 4 | low) as u8);
+                    continue;
+                }
+                other => return Err(format!("the escape \\{other} is not understood here")),
+            },
+            letter => letter,
+        };
+        bytes.extend(letter.encode_utf8(&mut [0; 4]).bytes());
+    }
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.ok_or_else(|| "an argument must be text here: write other bytes with txn".into())
+}
+
 /// Reads what follows a dollar sign, and returns the text that both stand for.
 fn variable(letters: &mut Peekable<Chars<'_>>, lookup: Lookup<'_>) -> Result<String, String> {
     let has_braces = letters.next_if_eq(&'{').is_some();
@@ -159,6 +190,7 @@ mod tests {
             words(r#"$FLAGS "${FLAGS}" A=$FLAGS $ a~"#).unwrap(),
             ["-a", "-b", "-a  -b", "A=-a  -b", "$", "a~"]
         );
+        assert_eq!(words(r"$'a\n\'b\\ \xc3\xa4'c").unwrap(), ["a\n'b\\ äc"]);
         assert_eq!(words("P=a K=$P/k ~/b").unwrap(), ["P=a", "K=a/k", &format!("{HOME}/b")]);
     }
 
@@ -179,7 +211,9 @@ mod tests {
             ("put a{1..3} b", "braces"),
             (r#"put a {"x":1,"y":{"z":2}}"#, "braces"),
             ("put a \"$5\"", "a shell expands $5"),
-            (r"put a $'b\n'", "not understood"),
+            (r"put a $'b\a'", "not understood"),
+            (r"put a $'\xff'", "must be text"),
+            (r"put a $'b\x00'", "must be text"),
         ] {
             assert!(words(line).unwrap_err().contains(cause), "{line}");
         }

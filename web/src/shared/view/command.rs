@@ -36,15 +36,17 @@ pub(crate) fn Command(command: String, #[prop(optional)] is_done: bool) -> impl 
     let is_whole_line = PROGRAMS.iter().any(|program| command.starts_with(program));
     let shown =
         if is_whole_line { command.clone() } else { format!("etcdctl {endpoint}{command}") };
-    // Each word is a box, so that a line breaks between flags, and not at their dashes.
+    // Each word is a box, so that a line breaks between flags, and not at their dashes. Boxes
+    // would scramble the lines of a transaction.
     let word = |word: &str| view! { <span>{word.to_owned()}</span> };
-    let words = shown.split_inclusive(' ').map(word).collect_view();
+    let lines = shown.contains('\n').then(|| shown.clone());
+    let words = shown.split_inclusive(' ').filter(|_| lines.is_none()).map(word).collect_view();
     let can_copy = !is_whole_line && is_reached_by_shells() && clipboard::is_available();
     let copy = can_copy.then(|| view! { <CopyButton text=shown.clone()/> });
     let name = command.clone();
     view! {
         <li>
-            <code>{words}</code>
+            <code>{words}{lines}</code>
             <button type="button" class="copy" hidden=is_done
                 on:click=move |_| terminal.run(command.clone())>
                 "Run"
