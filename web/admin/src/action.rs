@@ -65,7 +65,7 @@ impl Actions {
                      seconds."
                 )),
                 Err(error) if error.code() == Code::Unavailable => {
-                    Progress::Failed(explain(&error) + " It may still take effect.")
+                    Progress::Unknown(explain(&error) + " It may still take effect.")
                 }
                 Err(error) => Progress::Failed(explain(&error)),
             });
@@ -98,7 +98,10 @@ pub(crate) fn Outcome(actions: Actions) -> impl IntoView {
     view! {
         <div class="action">
             {question}
-            <p class="said" role="status">{move || actions.progress.with(Progress::text)}</p>
+            <p class="said" role="status"
+                class:in-doubt=move || actions.progress.with(Progress::is_unknown)>
+                {move || actions.progress.with(Progress::text)}
+            </p>
             <p class="error" role="alert">{move || actions.progress.with(Progress::failed)}</p>
         </div>
     }

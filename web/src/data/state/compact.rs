@@ -9,7 +9,6 @@ use crate::data::rules::compact;
 use crate::page::state::alarms::Alarms;
 use crate::page::state::connection::Connection;
 use crate::shared::rules::progress::Progress;
-use crate::shared::state::progress;
 
 /// A compaction at the newest revision. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -25,21 +24,25 @@ impl Compact {
     }
 
     pub(crate) fn start(self) {
-        self.connection.spawn(progress::run(self.progress, "Compacting…", Box::pin(self.run())));
+        if !self.progress.read_untracked().is_busy() {
+            self.progress.set(Progress::Busy("Compacting…".into()));
+            self.connection.spawn(async move { drop(self.progress.try_set(self.run().await)) });
+        }
     }
 
-    async fn run(self) -> Result<String, String> {
+    async fn run(self) -> Progress {
         // Read an arbitrary key, only to get the newest revision from the response header.
         let probe = RangeRequest { key: [0].as_slice().into(), ..RangeRequest::default() };
-        let newest = self.connection.request(&Request::Range(probe)).await.result;
-        let revision = newest.map_err(|error| format!("Compact: {}", error.text()))?;
-        let revision = revision.header().revision;
+        let revision = match self.connection.request(&Request::Range(probe)).await.result {
+            Ok(newest) => newest.header().revision,
+            Err(error) => return Progress::Failed(format!("Compact: {}", error.text())),
+        };
         let mut result = self.compact(revision).await;
         if compact::is_unknown(result.as_ref().copied()) {
             result = self.compact(revision).await;
         }
         self.alarms.refresh().await;
-        compact::text(revision, result.as_ref().copied())
+        compact::outcome(revision, result.as_ref().copied())
     }
 
     /// Compacts, and waits until the member that answers has removed the old versions, as

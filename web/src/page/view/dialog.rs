@@ -23,6 +23,8 @@ pub(crate) struct RebindPrompt {
     asked: RwSignal<Option<Rebind>>,
     /// A sentence about the data that a restore has prepared.
     prepared: RwSignal<Option<String>>,
+    /// The lines that say when the prepared restore has finished.
+    outcome: StoredValue<Option<RwSignal<Progress>>>,
     /// The number of restores that have succeeded.
     pub(crate) restores: RwSignal<u32>,
 }
@@ -37,6 +39,7 @@ impl RebindPrompt {
         if progress.with_untracked(Progress::is_busy) {
             return;
         }
+        self.outcome.set_value(Some(progress));
         spawn_local(self.run_restore(page, source, progress, true));
     }
 
@@ -47,6 +50,8 @@ impl RebindPrompt {
         source: JsValue,
         progress: RwSignal<Progress>,
     ) {
+        // The manifest's editor says itself how the restore has ended.
+        self.outcome.set_value(None);
         spawn_local(async move {
             self.run_restore(page, source, progress, !visit::is_practice()).await;
             announce("restore-ended");
@@ -92,6 +97,10 @@ impl RebindPrompt {
     }
 
     fn count_restore(self) {
+        if let Some(outcome) = self.outcome.get_value() {
+            let text = "The restore has finished, and the cluster runs on the restored data.";
+            outcome.try_set(Progress::Done(text.into()));
+        }
         self.restores.update(|count| *count += 1);
         announce("restored");
     }

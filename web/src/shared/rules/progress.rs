@@ -12,6 +12,8 @@ pub enum Progress {
     Done(String),
     /// The action has failed, for this reason.
     Failed(String),
+    /// An answer was lost, so the action may have taken effect. The text says what is known.
+    Unknown(String),
 }
 
 impl Progress {
@@ -20,10 +22,15 @@ impl Progress {
         matches!(self, Self::Busy(_))
     }
 
+    /// Whether it is unknown if the action has taken effect.
+    pub fn is_unknown(&self) -> bool {
+        matches!(self, Self::Unknown(_))
+    }
+
     /// The text to show, unless it has failed.
     pub fn text(&self) -> Option<String> {
         match self {
-            Self::Busy(text) | Self::Done(text) => Some(text.clone()),
+            Self::Busy(text) | Self::Done(text) | Self::Unknown(text) => Some(text.clone()),
             Self::Idle | Self::Failed(_) => None,
         }
     }

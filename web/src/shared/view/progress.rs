@@ -23,10 +23,14 @@ pub(crate) fn ProgressButton(
     }
 }
 
+/// The progress of an action, and then its outcome.
 #[component]
-pub(crate) fn ProgressLines(progress: RwSignal<Progress>) -> impl IntoView {
+pub fn ProgressLines(progress: RwSignal<Progress>) -> impl IntoView {
     view! {
-        <p role="status" data-field="progress">{move || line(progress.with(Progress::text))}</p>
+        <p role="status" data-field="progress"
+            class:in-doubt=move || progress.with(Progress::is_unknown)>
+            {move || line(progress.with(Progress::text))}
+        </p>
         <p class="error" role="alert">{move || line(progress.with(Progress::failed))}</p>
     }
 }
