@@ -34,7 +34,7 @@ async function change(tab, key, value) {
 
 async function createBranch(tab, folder, asOf = '') {
   await tab.section('Data');
-  await tab.page.getByLabel('Folder').fill(folder);
+  await tab.page.getByLabel('Prefix to copy').fill(folder);
   await tab.page.getByLabel('As of').fill(asOf);
   await press(tab, 'Try it here');
 }

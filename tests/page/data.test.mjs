@@ -39,6 +39,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
 
   // The same for people to read.
   await deed(page, 'export').getByLabel(/^Readable/).check();
+  await page.says('[data-deed=export] p', /as YAML\./);
   await deed(page, 'export').getByRole('button', { name: 'Export' }).click();
   await until('a file to read', async () => {
     const name = (await readdir(stage.dir)).find((name) => name.endsWith('.yaml'));
@@ -77,7 +78,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=status]', new RegExp(`${count + 1} keys imported`));
   await copy.section('Keys');
-  await copy.page.getByLabel('Prefix').fill('many/00042');
+  await copy.page.getByLabel('Prefix', { exact: true }).fill('many/00042');
   await copy.row('many/00042', 'value 42');
   assert.equal(await hub.etcdctl.value('many/00042'), 'value 42', 'the first one lives on');
 
@@ -215,6 +216,7 @@ scene('a backup is restored with its revisions, and what is none changes nothing
 
   await chooser.setInputFiles(file);
   await page.page.getByRole('button', { name: 'Restore it' }).click();
+  await page.says('[data-deed=restore] [role=status]', /^The restore has finished/);
   await page.row('kept', 'new');
   await page.leader();
   assert.equal(await hub.etcdctl.value('kept', '--rev=2'), 'old');

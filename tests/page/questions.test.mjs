@@ -65,6 +65,9 @@ scene('an import names what it overwrites, and its undo names the import', async
   await etcdctl.run('put', 'NOTE', 'meanwhile');
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import]', /overwritten: DIR, NOTE\..*Nothing was put/);
+  await etcdctl.run('put', 'DIR', 'before');
+  await press(tab, 'Put these keys');
+  await tab.says('[data-deed=import] [role=alert]', /“DIR” has changed since the preview/);
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import]', /2 keys imported/);
   assert.equal(await etcdctl.value('DIR'), 'C:\\new\\reports');
@@ -72,7 +75,7 @@ scene('an import names what it overwrites, and its undo names the import', async
   await tab.says('[data-deed=import]', /CSV is not read/);
   await etcdctl.run('put', 'NOTE', 'later');
   await press(tab, 'Undo the import of a.env');
-  await tab.says('[data-deed=import]', /1 key restored\. 1 key skipped/);
+  await tab.says('[data-deed=import]', /1 key restored\. 1 key skipped .*: NOTE\./);
   assert.equal(await etcdctl.value('DIR'), 'before');
 });
 
@@ -120,7 +123,7 @@ scene('an undo takes back a put that the import has repeated', async (stage) => 
   await tab.page.evaluate(loseAnswer);
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import]', /1 key imported/);
-  assert.match(await etcdctl.run('get', 'A', '-w', 'json'), /"version":3/);
+  assert.match(await etcdctl.run('get', 'A', '-w', 'json'), /"version":2/);
   await press(tab, 'Undo the import of a.env');
   await tab.says('[data-deed=import]', /1 key restored/);
   assert.equal(await etcdctl.value('A'), 'before');

@@ -212,7 +212,7 @@ scene('an import warns before it writes the keys of objects, and its undo asks',
     await tab.says('[data-field=raw-key]', /bypasses the API server/);
     assert.equal(await stored(etcdctl), SHOP);
     await press(tab, 'Undo it anyway');
-    await tab.says('[data-deed=import]', /1 key restored/);
+    await tab.says('[data-deed=import]', /1 key deleted/);
   }
   await choose('a.env', 'A=b');
   await tab.says('[data-field=preview]', /a.env/);

@@ -119,7 +119,7 @@ scene('files that people have are imported after a preview', async (stage) => {
 
   const chooser = tab.page.getByLabel('File to import');
   await chooser.setInputFiles(await save('app.yaml', 'db:\r\n  version: 1.10\r\n'));
-  await tab.page.getByLabel('Put before each key').fill('app/');
+  await tab.page.getByLabel('Prefix to add').fill('app/');
   await tab.says('[data-field=preview] pre', /^app\/db\/version = 1\.10\n$/);
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import] [role=alert]', /allow overwriting/);

@@ -3,9 +3,6 @@
 
 import { loadModule } from '../scripts/wasm.js';
 
-/** The size of the largest file that is imported, other than an export. It is read as a whole. */
-const IMPORT_BYTES_MAX = 64 * 1024 * 1024;
-
 /** @type {Promise<any> | undefined} */
 let loaded;
 
@@ -28,14 +25,21 @@ const views = new Map();
 export async function show({ element, section, serve, cluster, user, isBackup, isGuest }) {
   const { View } = await consoleModule();
   if (!element.isConnected) return;
+  if (!views.has(element)) views.set(element, new View(section, element, host(serve)));
+  views.get(element).show(cluster, user, isBackup, isGuest);
+}
+
+/**
+ * The page, for a view of the module.
+ * @param {(port: MessagePort) => void} serve
+ */
+function host(serve) {
   const connect = () => {
     const { port1, port2 } = new MessageChannel();
     serve(port2);
     return port1;
   };
-  if (!views.has(element))
-    views.set(element, new View(section, element, { connect, usageOfBackup }));
-  views.get(element).show(cluster, user, isBackup, isGuest);
+  return { connect, usageOfBackup };
 }
 
 /** Ends the sections whose elements the page has removed, at a logout. */
@@ -46,21 +50,30 @@ export function closeRemoved() {
 }
 
 /**
- * Turns a file into an export, and describes it.
- * @param {{file: File, prefix: string}} job
+ * The row Import of the page: see web/admin/src/import/state.rs for its other properties.
+ * @typedef {{element: HTMLElement, serve: (port: MessagePort) => void}} Row
  */
-export async function readImport({ file, prefix }) {
-  const { convertImport } = await consoleModule();
-  if (file.size > IMPORT_BYTES_MAX) {
-    throw new Error(
-      `${file.name} is larger than 64 MiB. Split it; or, if it is a backup, use Look ` +
-        'inside or Restore. An export of any size is taken by the button Import.',
-    );
-  }
-  const converted = convertImport(file.name, new Uint8Array(await file.arrayBuffer()), prefix);
-  const { lines, summary, sample } = converted;
-  converted.free();
-  return { file: new File([lines], file.name), summary, sample };
+
+/**
+ * Previews or imports a file.
+ * @param {{row: Row, file: File, isDropped: boolean}} job
+ */
+export async function importFile({ row, file, isDropped }) {
+  const { ImportView } = await consoleModule();
+  const { element, serve } = row;
+  if (!views.has(element)) views.set(element, new ImportView(element, host(serve), row));
+  views.get(element).choose(file, isDropped);
+}
+
+/**
+ * Ends the imports of a row, whose user or cluster is gone.
+ * @param {Row} row
+ */
+export async function closeImport({ element }) {
+  // A file that was chosen before may still wait for the module.
+  await consoleModule();
+  views.get(element)?.free();
+  views.delete(element);
 }
 
 /**

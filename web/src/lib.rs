@@ -29,6 +29,7 @@ pub mod testing;
 #[cfg(target_arch = "wasm32")]
 pub mod parts {
     pub use crate::browser::clipboard::copy;
+    pub use crate::browser::files::read as read_file;
     pub use crate::browser::task::spawn_while;
     pub use crate::browser::time::{now_ms, sleep};
     pub use crate::browser::visit::prefers_reduced_motion;
@@ -41,6 +42,8 @@ pub mod parts {
     pub use crate::page::view::lesson_address::keep_lesson_in_address;
     pub use crate::reactive::follow;
     pub use crate::shared::view::focus::move_after_render as move_focus_after_render;
+    pub use crate::shared::view::focus::restore_after_render as restore_focus_after_render;
+    pub use crate::shared::view::progress::ProgressLines;
 }
 
 #[cfg(target_arch = "wasm32")]

@@ -1,6 +1,6 @@
 //! The parts of the page that are loaded when they are first needed, by `web/assets/console.js`:
-//! the sections *Health*, *Space* and *Access*, the reader of files to import, the reader of
-//! backups, which runs in a Worker, and QR codes.
+//! the sections *Health*, *Space* and *Access*, the import of files, the reader of backups, which
+//! runs in a Worker, and QR codes.
 //!
 //! ```text
 //!  page ── show ──► View ──► health, space, access ══ MessagePort ══► the page's client

@@ -47,7 +47,7 @@ impl Opening {
 
     /// Ends the reading, after the last bytes.
     pub fn finish(self) -> Result<Viewer, JsError> {
-        let (size, catalog) = (units::progress::size(self.scan.progress().1), self.scan.finish()?);
+        let (size, catalog) = (text::size(self.scan.progress().1), self.scan.finish()?);
         let all = catalog.with_prefix(b"").filter_map(|(_, versions)| versions.last());
         let keys = text::keys(all.filter(|last| last.version > 0).count() as u64);
         let (revision, oldest) = (catalog.revision, catalog.compact_revision.max(1));

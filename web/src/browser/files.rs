@@ -57,7 +57,7 @@ impl Download {
 }
 
 /// Reads the bytes `from..to` of a file. The error is a message for the user.
-pub(crate) async fn read(file: &File, from: f64, to: f64) -> Result<Vec<u8>, String> {
+pub async fn read(file: &File, from: f64, to: f64) -> Result<Vec<u8>, String> {
     let read = async {
         let slice = file.slice_with_f64_and_f64(from, to)?;
         let buffer: ArrayBuffer = JsFuture::from(slice.array_buffer()).await?.dyn_into()?;

@@ -1,10 +1,20 @@
-//! Turns the files that people have into an export, which the page imports. Nested names are joined
-//! by slashes.
+//! The import of a file. This module turns the files that people have into an export; nested names
+//! are joined by slashes. A [`plan`] previews and puts the keys of an export, a [`journal`] undoes
+//! that, and `state` has the stages between which the user moves.
 
+mod batches;
 mod dotenv;
+mod journal;
 mod json;
+mod plan;
 mod properties;
+mod requests;
+#[cfg(target_arch = "wasm32")]
+mod state;
+mod texts;
 mod tree;
+#[cfg(target_arch = "wasm32")]
+mod view;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +25,9 @@ use kvorum_web::cluster::rules::name;
 use kvorum_web::data::rules::export::{Reader, Writer};
 use kvorum_web::shared::rules::{bytes, text};
 use text_file::NotText;
-use wasm_bindgen::prelude::*;
+
+/// The beginning of an export.
+const EXPORT_HEAD: &str = r#"{"kvorum":"#;
 
 /// The keys that a preview shows.
 const SAMPLE_KEYS: usize = 50;
@@ -63,23 +75,17 @@ impl Found {
 }
 
 /// A file as an export, with a preview.
-#[wasm_bindgen(getter_with_clone)]
 #[derive(Debug)]
-pub struct Converted {
+struct Converted {
     /// The text of the export.
-    pub lines: String,
+    lines: String,
     /// What was found, and what the user should know.
-    pub summary: String,
+    summary: String,
     /// The first keys with their values, one in a line.
-    pub sample: String,
+    sample: String,
 }
 
-/// Reads a file, and puts `prefix` before each key. Throws a message for the user.
-#[wasm_bindgen(js_name = convertImport)]
-pub fn convert_import(name: &str, file: &[u8], prefix: &str) -> Result<Converted, JsError> {
-    convert(name, file, prefix).map_err(|why| JsError::new(&why))
-}
-
+/// Reads a file, and puts `prefix` before each key. The error is for the user.
 fn convert(name: &str, file: &[u8], prefix: &str) -> Result<Converted, String> {
     let refuse = |why: String| format!("{name} cannot be imported: {}.", why.trim_end_matches('.'));
     let mut found = read(name, file).map_err(refuse)?;
@@ -154,7 +160,7 @@ fn read(name: &str, file: &[u8]) -> Result<Found, String> {
     let start = text.trim_start();
     let yaml = || tree::read("YAML", yaml::parse(&text)?, false);
     match suffix.unwrap_or_default() {
-        _ if start.starts_with(r#"{"kvorum":"#) => {
+        _ if start.starts_with(EXPORT_HEAD) => {
             let (mut reader, text) = (Reader::default(), format!("{}\n", start.trim_end()));
             let pairs = reader.feed(text.as_bytes())?;
             reader.end()?;
@@ -197,6 +203,10 @@ fn is_table(text: &str) -> bool {
     let first = text.trim_start().lines().next().unwrap_or_default();
     first.contains([',', ';', '\t']) && !first.contains(':') && !first.starts_with(['#', '-'])
 }
+
+#[cfg(test)]
+#[cfg(not(target_arch = "wasm32"))]
+mod simulation;
 
 // proptest does not build for wasm.
 #[cfg(test)]

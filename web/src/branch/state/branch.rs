@@ -116,7 +116,7 @@ impl Branch {
                 "Log in to copy the keys.".into()
             }
             Error::PermissionDenied => {
-                "You may not read all of this. Go back, and choose a folder that you may read. \
+                "You may not read all of this. Go back, and choose a prefix that you may read. \
                  Only root may read the archive."
                     .into()
             }

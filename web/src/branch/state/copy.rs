@@ -98,7 +98,7 @@ impl KeyCopy {
         self.bytes += pairs.iter().map(KeyValue::encoded_len).sum::<usize>();
         if self.bytes > BYTES_MAX {
             let max = text::size(BYTES_MAX as u64);
-            return Err(Error::Invalid(format!("a branch holds at most {max}: choose a folder")));
+            return Err(Error::Invalid(format!("a branch holds at most {max}: choose a prefix")));
         }
         self.pairs.extend(pairs);
         let read = text::keys(self.pairs.len() as u64);

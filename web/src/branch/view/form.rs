@@ -29,7 +29,7 @@ pub(crate) fn BranchRow() -> impl IntoView {
                 <strong>"Branch"</strong>
                 " copies keys into this tab, to try changes and send them back." {times}
             </p>
-            <Field label="Folder " placeholder="all keys" value=folder/>
+            <Field label="Prefix to copy " placeholder="all keys" value=folder/>
             <Field label="As of " placeholder="newest revision" value=at/>
             <button type="submit">"Try it here"</button>
             {saved.collect_view()}

@@ -53,13 +53,13 @@ mod tests {
         let both = StorageEstimate { bytes, persisted: Some(true), expires: false }.text();
         assert_eq!(
             both,
-            "Data in this browser: 3.0 MiB used, 10.0 GiB left by its own estimate. The browser \
+            "Data in this browser: 3.1 MB used, 11 GB left by its own estimate. The browser \
              has agreed to keep it until you remove it."
         );
         let refused = StorageEstimate { persisted: Some(false), ..StorageEstimate::default() };
         assert!(refused.text().starts_with("The browser was"));
         let full = StorageEstimate { bytes: Some((7, 5)), ..StorageEstimate::default() };
-        assert!(full.text().ends_with("0 bytes left by its own estimate."));
+        assert!(full.text().ends_with("0 B left by its own estimate."));
         assert_eq!(StorageEstimate::default().text(), "");
     }
 

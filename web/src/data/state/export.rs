@@ -1,4 +1,4 @@
-//! Saves all keys of a cluster or a backup, or of a folder, at one revision as a file.
+//! Saves all keys of a cluster or a backup, or those with a prefix, at one revision as a file.
 
 use api::Error;
 use api::kv::RangeRequest;

@@ -1,19 +1,14 @@
-//! The row of *Data* that imports a file, with a preview of its keys.
+//! The row of *Data* that imports a file. The module `console` draws its preview and its outcome.
 
 use leptos::prelude::*;
 
-use crate::data::state::import::{Import, Preview};
-use crate::data::view::field::Field;
+use crate::data::state::import::Import;
 use crate::data::view::panel::FileButton;
-use crate::keys::rules::kube;
-use crate::keys::view::deleted::UndoMany;
 use crate::page::rules::address::Address;
 use crate::page::rules::source::Source;
 use crate::page::view::context::page;
 use crate::reactive::{Show, memo};
 use crate::shared::rules::progress::Progress;
-use crate::shared::rules::text;
-use crate::shared::view::progress::ProgressLines;
 
 #[component]
 pub(crate) fn ImportRow() -> impl IntoView {
@@ -35,56 +30,12 @@ pub(crate) fn ImportRow() -> impl IntoView {
                 </label>
             </Show>
             <FileButton name="Import" progress=import.progress
-                chosen=move |file| import.choose(file)/>
+                chosen=move |file| import.choose(file, false)/>
             <Show when=move || !imports_here()>
                 <NewName/>
             </Show>
-            <Show when=move || import.previewed.with(Option::is_some)>
-                <PreviewBox import/>
-            </Show>
-            <ProgressLines progress=import.progress/>
-            <Show when=move || !import.progress.with(Progress::is_busy)>
-                <UndoMany undo=import.undo next=&["[data-deed=import] button"]/>
-            </Show>
-        </div>
-    }
-}
-
-#[component]
-fn PreviewBox(import: Import) -> impl IntoView {
-    let part = move |select: fn(&Preview) -> &String| {
-        move || import.previewed.with(|preview| preview.as_ref().map(select).cloned())
-    };
-    let sample = part(|preview| &preview.sample);
-    let warning = move || {
-        let objects = import.previewed.with(|preview| Some(preview.as_ref()?.objects));
-        let keys = text::keys(objects.filter(|count| *count > 0)?);
-        Some(view! {
-            <p class="conflict" role="alert" data-field="raw-keys">
-                <span>
-                    <strong>"This file has objects of Kubernetes, in " {keys} ". "</strong>
-                    {kube::RAW_WRITE} " " {kube::IF_TERMINATING}
-                    " To avoid all that, use kubectl apply."
-                </span>
-            </p>
-        })
-    };
-    view! {
-        <div class="whole preview" data-field="preview"
-            aria-busy=move || import.is_outdated.get().to_string()>
-            <p role="status">{part(|preview| &preview.summary)}</p>
-            <pre class="mono" tabindex="0" hidden=move || sample().is_none_or(|s| s.is_empty())>
-                {sample}
-            </pre>
-            <p role="status" data-field="overwritten">{part(|preview| &preview.overwritten)}</p>
-            {warning}
-            <div class="actions">
-                <Field label="Put before each key " placeholder="nothing" value=import.prefix/>
-                <button type="button" on:click=move |_| import.confirm() aria-disabled=move || {
-                    (import.is_outdated.get() || import.progress.read().is_busy()).to_string()
-                }>"Put these keys"</button>
-                <button type="button" on:click=move |_| import.cancel()>"Cancel"</button>
-            </div>
+            <p class="error" role="alert">{move || import.progress.with(Progress::failed)}</p>
+            <div class="whole importing" node_ref=import.element></div>
         </div>
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn accept_drops(backup: OpenedBackup, import: Import) {
         let Some(file) = file.filter(|_| !event.default_prevented()) else { return };
         event.prevent_default();
         if import::is_text_file(&file.name()) {
-            import.preview(file);
+            import.choose(file, true);
             go_to(Section::Data);
         } else {
             look_into(backup, file);
@@ -70,6 +70,12 @@ pub(crate) fn BackupBanner() -> impl IntoView {
         follow(restores);
         if before.is_some() {
             backup.close();
+        }
+    });
+    let is_restored = move || matches!(*progress.read(), Progress::Done(_));
+    effect(move || {
+        if backup.file.with(Option::is_some) && untrack(is_restored) {
+            progress.set(Progress::Idle);
         }
     });
     let text = move || {
@@ -104,6 +110,14 @@ pub(crate) fn BackupBanner() -> impl IntoView {
                 </div>
                 <ProgressLines progress=backup.progress/>
                 <ProgressLines progress/>
+            </div>
+        </Show>
+        <Show when=is_restored>
+            <div class="notice" data-notice="restored" role="status">
+                <p>{move || progress.with(Progress::text)}</p>
+                <button type="button" on:click=move |_| progress.set(Progress::Idle)>
+                    "Dismiss"
+                </button>
             </div>
         </Show>
     }

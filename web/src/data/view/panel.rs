@@ -39,7 +39,7 @@ pub(crate) fn Data() -> impl IntoView {
                 <ExportRow/>
             </section>
             <section>
-                <h3>"Get data back, or in"</h3>
+                <h3>"Restore or import"</h3>
                 <LookRow/>
                 {hosts_members.then(|| view! { <RestoreRow/> })}
                 {can_archive.then(|| view! { <RewindRow/> })}
@@ -159,13 +159,14 @@ pub(crate) fn ExportRow() -> impl IntoView {
         <div class="deed" data-deed="export">
             <p>
                 <strong>"Export"</strong>
-                " the keys of " {move || source().describe()} " at one revision, as JSON lines."
+                " the keys of " {move || source().describe()} " at one revision, as "
+                {move || if export.readable.get() { "YAML." } else { "JSON lines." }}
             </p>
             <label class="check">
                 <input type="checkbox" bind:checked=export.readable/>
                 <span>"Readable, as YAML, without a checksum"</span>
             </label>
-            <Field label="Only keys that start with " placeholder="all" value=export.prefix/>
+            <Field label="Prefix to export " placeholder="all keys" value=export.prefix/>
             <ProgressButton progress=export.progress name="Export" start/>
             <ProgressLines progress=export.progress/>
         </div>

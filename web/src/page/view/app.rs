@@ -126,7 +126,7 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
 /// The sections, for one login.
 #[component]
 fn AllSections(live: Live, lessons: Lessons) -> impl IntoView {
-    let import = Import::new(connection());
+    let import = Import::new(page(), connection());
     provide_context(import);
     accept_drops(expect_context(), import);
     let progress = restore_from_manifest(page());

@@ -1,22 +1,9 @@
-//! Formats numbers, names and long texts.
+//! Formats numbers, sizes, names and long texts.
 
-const KIB: u64 = 1 << 10;
-const MIB: u64 = 1 << 20;
-const GIB: u64 = 1 << 30;
+pub use units::progress::size;
 
 /// The length to which [`short`] truncates a text.
 const SHORT_CHARS: usize = 40;
-
-/// Formats a size with a suitable unit.
-pub fn size(bytes: u64) -> String {
-    let in_units = |unit: u64| bytes as f64 / unit as f64;
-    match bytes {
-        0..KIB => format!("{bytes} bytes"),
-        KIB..MIB => format!("{:.1} KiB", in_units(KIB)),
-        MIB..GIB => format!("{:.1} MiB", in_units(MIB)),
-        _ => format!("{:.1} GiB", in_units(GIB)),
-    }
-}
 
 /// Formats a time with a suitable unit.
 pub fn millis(ms: f64) -> String {
@@ -136,9 +123,9 @@ mod tests {
     fn units_fit_the_amount() {
         assert_eq!(
             (size(12), size(1536), size(1_572_864)),
-            ("12 bytes".into(), "1.5 KiB".into(), "1.5 MiB".into())
+            ("12 B".into(), "1.5 kB".into(), "1.6 MB".into())
         );
-        assert_eq!(size(10 << 30), "10.0 GiB");
+        assert_eq!(size(10 << 30), "11 GB");
         assert_eq!((millis(1.24), millis(7000.0)), ("1.2 ms".into(), "7.0 s".into()));
     }
 }

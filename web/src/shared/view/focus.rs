@@ -49,7 +49,7 @@ pub fn move_after_render(selectors: &'static [&'static str]) {
 }
 
 /// Like [`move_after_render`], but only if no element has the focus then.
-pub(crate) fn restore_after_render(selectors: &'static [&'static str]) {
+pub fn restore_after_render(selectors: &'static [&'static str]) {
     let refocus_if_lost = move || {
         if is_lost() {
             move_to_first(selectors);
