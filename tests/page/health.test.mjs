@@ -94,10 +94,11 @@ scene('users, roles and permissions are managed on the page', async (stage) => {
   for (const name of ['root', '<i>ann']) {
     await fill('Name of the user', name);
     await fill('Its password', 'secret');
+    await fill('Its password again', 'secret');
     await press(tab, 'Add the user');
     await tab.says('[data-user] strong', new RegExp(name));
   }
-  await fill('Role, new or old', 'team');
+  await fill('Name of the role', 'team');
   await fill('Prefix or key', 'team/');
   await press(tab, 'Permit');
   await tab.says('[data-access-role=team]', /read the prefix team\//);
@@ -124,7 +125,7 @@ scene('users, roles and permissions are managed on the page', async (stage) => {
   await tab.says(`${row('a')} .role`, /leader/);
   assert.equal(await tab.page.locator('.operations button').count(), 0);
   await tab.section('Space');
-  await fill('Below', 'team/');
+  await fill('Prefix to measure', 'team/');
   await press(tab, 'Measure');
   await tab.says('[data-field=usage]', /13 B in 1 key\. Old versions are unknown/);
 

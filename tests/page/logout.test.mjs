@@ -44,7 +44,7 @@ scene('nothing that root has read or opened is left for the next user', async (s
   await tab.section('Access');
   await tab.says('.access', /hush-user/);
   await tab.section('Health');
-  await tab.says('[data-field=majority]', /1 of 1 voters/);
+  await tab.says('[data-field=majority]', /The only voter answers/);
 
   await press(tab, 'Log out');
   await tab.says('[data-notice=login]', /has users/);

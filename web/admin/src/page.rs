@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use api::ask::{AskMemberRequest, AskMemberResponse};
+use api::auth::{AuthStatusRequest, AuthStatusResponse};
 use api::session::{Request, Response};
 use api::{Error, Result};
 use futures_util::future::{Either, select};
@@ -51,6 +52,13 @@ pub(crate) struct Subject {
     pub(crate) is_backup: bool,
     /// Whether the user has come by an invitation, and does not run the cluster.
     pub(crate) is_guest: bool,
+}
+
+/// Changes whenever logins are turned on or off, or a user or a role changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct AuthState {
+    is_enabled: bool,
+    revision: u64,
 }
 
 /// A section's handle to the page. Copies share the same state.
@@ -113,6 +121,12 @@ impl PageHandle {
             answer = connection.call(request, None).await;
         }
         A::try_from(answer?).map_err(|_| Error::Invalid("the response has another type".into()))
+    }
+
+    /// The state of users and permissions; `None` if the cluster does not answer.
+    pub(crate) async fn auth_state(self) -> Option<AuthState> {
+        let status: AuthStatusResponse = self.call(AuthStatusRequest {}).await.ok()?;
+        Some(AuthState { is_enabled: status.enabled, revision: status.auth_revision })
     }
 
     /// Sends a request that only this member may answer.

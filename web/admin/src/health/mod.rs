@@ -16,8 +16,8 @@ use api::{Code, Error, Result};
 use futures_util::future::{join, join_all};
 use kvorum_web::cluster::rules::name;
 use kvorum_web::parts::{now_ms, sleep};
+use kvorum_web::shared::rules::text::size;
 use leptos::prelude::*;
-use units::progress::size;
 
 use self::operations::{AddServer, Operation};
 use crate::action::{Actions, Outcome};
@@ -52,7 +52,10 @@ pub(crate) fn Health(page: PageHandle) -> impl IntoView {
             let before = survey.get_untracked();
             let (now, latency_ms) = join(ask_all(page), time_read(page, &before)).await;
             let text = now.as_ref().map_or_else(why_unlisted, Survey::summary);
-            let now = now.unwrap_or_else(|_| unanswered(&before));
+            let now = now.unwrap_or_else(|error| match error {
+                Error::UserEmpty | Error::PermissionDenied => Survey::default(),
+                _ => unanswered(&before),
+            });
             if let Some(before_ms) = before_ms.replace(at_ms) {
                 let sample = Sample::between((&before, before_ms), (&now, at_ms), latency_ms);
                 samples.update(|samples| sample.append_to(samples));

@@ -41,7 +41,7 @@ impl Operation {
             MakeLeader => has_leader && role == Role::Follower,
             Disarm => has_leader && survey.alarms(row).is_some_and(|alarms| !alarms.is_empty()),
             Defragment => row.answer.is_ok(),
-            Remove => has_leader,
+            Remove => has_leader && !survey.is_only_voter(row),
         };
         [Promote, MakeLeader, Disarm, Defragment, Remove].into_iter().filter(is_possible).collect()
     }

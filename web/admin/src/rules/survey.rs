@@ -5,6 +5,7 @@ use api::ask::AskMemberResponse;
 use api::cluster::Member;
 use api::maintenance::{AlarmType, StatusResponse};
 use kvorum_web::page::rules::alarm;
+use kvorum_web::shared::rules::text;
 
 /// The reason for a member that has a link, and does not answer.
 pub(crate) const SILENT: &str = "No answer: it has just stopped, or is paused or overloaded.";
@@ -159,8 +160,13 @@ impl Survey {
             (all, up) if self.rows.iter().any(|row| self.votes(row) && row.is_silent()) => {
                 majority(all, up) + " Voters without an answer are not counted, but may still vote."
             }
-            (all, up) => majority(all, up),
+            (all, up) => text::sentence(&majority(all, up)),
         }
+    }
+
+    /// Whether the cluster would have no voter without this member.
+    pub(crate) fn is_only_voter(&self, row: &Row) -> bool {
+        self.votes(row) && self.voters().0 == 1
     }
 
     /// Whether the voters that answer are still a majority without this member.
@@ -189,6 +195,9 @@ impl Survey {
 
 /// What it means that `up` of `all` voters answer.
 fn majority(all: usize, up: usize) -> String {
+    if (all, up) == (1, 1) {
+        return "the only voter answers. If it fails, nothing can be written.".into();
+    }
     let needed = all / 2 + 1;
     let spare = match up.checked_sub(needed) {
         None => "Nothing can be written until more are back.".into(),

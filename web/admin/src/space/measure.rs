@@ -16,7 +16,7 @@ use units::progress::{Amount, Meter, Output};
 use usage::{Ledger, Report};
 use wasm_bindgen_futures::JsFuture;
 
-use crate::page::{PageHandle, Subject, explain, now, with_timeout};
+use crate::page::{AuthState, PageHandle, Subject, explain, now, with_timeout};
 
 /// The entries in each list of a report.
 pub(crate) const TOP: usize = 40;
@@ -42,6 +42,8 @@ pub(super) struct Measure {
     pub(super) progress: RwSignal<Option<String>>,
     pub(super) error: RwSignal<Option<String>>,
     scan: StoredValue<Option<Rc<Scan>>, LocalStorage>,
+    /// The permissions under which the last scan has begun.
+    auth: StoredValue<Option<AuthState>>,
     /// Incremented for each measurement, so that an older one ends.
     number: StoredValue<u64>,
 }
@@ -55,6 +57,7 @@ impl Measure {
             progress: Default::default(),
             error: Default::default(),
             scan: Default::default(),
+            auth: Default::default(),
             number: Default::default(),
         };
         let Self { prefix, report, progress, scan, .. } = measure;
@@ -69,8 +72,24 @@ impl Measure {
             measure.start(scan.get_value().is_some_and(|scan| scan.took_ms < QUICK_MS));
             subject
         });
-        page.poll(async move || measure.check_compaction().await);
+        page.poll(async move || {
+            measure.check_permissions().await;
+            measure.check_compaction().await;
+        });
         measure
+    }
+
+    /// Measures again if the user may now read other keys than at the last scan.
+    async fn check_permissions(self) {
+        if self.page.subject.get_untracked().is_backup {
+            return;
+        }
+        let auth = self.page.auth_state().await;
+        if auth.is_some() && auth != self.auth.get_value() {
+            self.auth.set_value(auth);
+            self.report.set(None);
+            self.start(true);
+        }
     }
 
     /// Measures again if a compaction has dropped old versions that the report counts.
@@ -108,7 +127,7 @@ impl Measure {
             if self.number.get_value() == number {
                 self.progress.set(None);
                 self.error.set(report.as_ref().err().map(|error| match error {
-                    Error::PermissionDenied => "Enter a Prefix that you may read.".into(),
+                    Error::PermissionDenied => "Enter a prefix that you may read.".into(),
                     error => explain(error),
                 }));
                 self.report.set(report.ok());
@@ -135,6 +154,7 @@ impl Measure {
             Some(scan) => scan,
             None => {
                 self.scan.set_value(None);
+                self.auth.set_value(self.page.auth_state().await);
                 let (started, meter) = (now_ms(), Meter::new("Measuring", Output::Page, now()));
                 let mut reader = Reader { measure: self, number, meter, watch: None };
                 let ledger = usage::scan(&mut reader, &prefix.clone().into()).await?;

@@ -5,9 +5,8 @@ mod measure;
 use kvorum_web::keys::rules::link;
 use kvorum_web::page::rules::section::keys_address;
 use kvorum_web::shared::rules::bytes::readable_key;
-use kvorum_web::shared::rules::text;
+use kvorum_web::shared::rules::text::{self, size};
 use leptos::prelude::*;
-use units::progress::size;
 use usage::{Entry, Report, Use};
 
 use self::measure::Measure;
@@ -50,8 +49,8 @@ pub(crate) fn Space(page: PageHandle) -> impl IntoView {
                 <h2 tabindex="-1">"Space"</h2>
                 <form class="inline-form" on:submit=submit>
                     <label class="inline">
-                        "Below "
-                        <input type="text" placeholder="any prefix" autocomplete="off"
+                        "Prefix to measure "
+                        <input type="text" placeholder="all keys" autocomplete="off"
                             spellcheck="false" autocapitalize="off" bind:value=measure.prefix/>
                     </label>
                     <button type="submit">"Measure"</button>
@@ -106,8 +105,7 @@ fn tiles(entries: &[Entry], total: Use, outer: Rect, skipped: usize) -> AnyView 
         let is_divided = !entry.parts.is_empty() && rect.width.min(rect.height) >= DIVIDED_SIDE;
         let parts = is_divided.then(|| tiles(&entry.parts, entry.space, *rect, entry.name.len()));
         let own = Some(&entry.name[skipped..]).filter(|own| !own.is_empty()).unwrap_or(&entry.name);
-        let old_share = 100.0 * old_bytes as f64 / entry.space.bytes() as f64;
-        let style = format!("{};--old:{old_share:.1}%", rect.style(outer));
+        let style = tile_style(*rect, outer, old_bytes, entry.space.bytes());
         view! {
             <div class="tile" class:divided=is_divided style=style>
                 <a href=address(entry) title=title tabindex="-1">
@@ -119,9 +117,16 @@ fn tiles(entries: &[Entry], total: Use, outer: Rect, skipped: usize) -> AnyView 
         }
     };
     let others = rects.get(entries.len()).map(|rect| {
-        view! { <div class="tile others" style=rect.style(outer)>"others " {size(rest)}</div> }
+        let listed = entries.iter().map(|entry| entry.space.old_bytes).sum();
+        let style = tile_style(*rect, outer, total.old_bytes.saturating_sub(listed), rest);
+        view! { <div class="tile others" style=style>"others " {size(rest)}</div> }
     });
     (entries.iter().zip(&rects).map(tile).collect_view(), others).into_any()
+}
+
+/// The place of a tile, and the share of it that is hatched as old versions.
+fn tile_style(rect: Rect, outer: Rect, old_bytes: u64, bytes: u64) -> String {
+    format!("{};--old:{:.1}%", rect.style(outer), 100.0 * old_bytes as f64 / bytes as f64)
 }
 
 #[component]

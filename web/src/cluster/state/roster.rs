@@ -278,6 +278,14 @@ impl Roster {
         newest(self.hosting.reports).max(newest(self.relay.reports))
     }
 
+    /// The sum of the members' applied indexes. It changes whenever one of them applies an entry.
+    pub(crate) fn applied_sum(self) -> u64 {
+        let sum = |signal: RwSignal<LiteMap<String, MemberReport>>| {
+            signal.with(|reports| reports.values().fold(0, |sum, r| r.applied.wrapping_add(sum)))
+        };
+        u64::wrapping_add(sum(self.hosting.reports), sum(self.relay.reports))
+    }
+
     /// The name of the member with this raft id, as far as it is known.
     pub(crate) fn name_of(self, raft_id: u64) -> Option<String> {
         let reported = |signal: RwSignal<LiteMap<String, MemberReport>>| {

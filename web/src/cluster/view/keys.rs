@@ -222,7 +222,10 @@ fn NewestKeys() -> impl IntoView {
     connection.spawn(async move {
         let (mut shown, mut retry_at) = (None, None);
         while !newest.is_disposed() {
-            let source = (connection.cluster.get_untracked(), connection.reroutes.get_untracked());
+            // A change of permissions is an entry of the log, but has no revision.
+            let applied = untrack(|| page.roster.applied_sum());
+            let source =
+                (connection.cluster.get_untracked(), connection.reroutes.get_untracked(), applied);
             let wanted = untrack(|| page.roster.revision()).map(|revision| (source, revision));
             let begun = time::now_ms();
             if (wanted != shown || retry_at.is_some_and(|at| begun >= at))

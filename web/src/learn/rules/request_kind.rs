@@ -6,6 +6,12 @@ use api::session::{Request, Response};
 /// The kind of a request: `gets`, `old gets` and so on.
 pub fn name(request: &Request) -> &'static str {
     match request {
+        // The page itself counts and sorts keys, for the list of the newest ones.
+        Request::Range(range)
+            if range.serializable && (range.count_only || range.sort_order != 0) =>
+        {
+            "others"
+        }
         Request::Range(range) if range.serializable => "serializable gets",
         Request::Range(range) if range.revision > 0 => "old gets",
         Request::Range(_) => "gets",

@@ -1,21 +1,22 @@
 //! The section *Access*: users, roles and their permissions.
 
+mod forms;
+
 use api::auth::{
-    AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest,
-    AuthRoleGetRequest, AuthRoleGetResponse, AuthRoleGrantPermissionRequest, AuthRoleListRequest,
-    AuthRoleListResponse, AuthRoleRevokePermissionRequest, AuthStatusRequest, AuthStatusResponse,
-    AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest,
-    AuthUserGetResponse, AuthUserGrantRoleRequest, AuthUserListRequest, AuthUserListResponse,
+    AuthDisableRequest, AuthEnableRequest, AuthRoleDeleteRequest, AuthRoleGetRequest,
+    AuthRoleGetResponse, AuthRoleListRequest, AuthRoleListResponse,
+    AuthRoleRevokePermissionRequest, AuthStatusRequest, AuthStatusResponse, AuthUserDeleteRequest,
+    AuthUserGetRequest, AuthUserGetResponse, AuthUserListRequest, AuthUserListResponse,
     AuthUserRevokeRoleRequest, Permission, ROOT,
 };
 use api::session::{Request, Response};
-use api::{Bytes, Error, Result, prefix_range};
+use api::{Code, Error, Result};
 use futures_util::future::try_join_all;
-use kvorum_web::parts::follow;
+use kvorum_web::parts::{follow, move_focus_after_render};
 use kvorum_web::shared::rules::bytes::with_signs;
 use leptos::prelude::*;
-use web_sys::SubmitEvent;
 
+use self::forms::{PasswordForm, RoleForm, UserForms};
 use crate::action::{Actions, Outcome};
 use crate::page::{PageHandle, explain};
 use crate::rules::texts::describe;
@@ -48,7 +49,7 @@ async fn read(page: PageHandle, own: Option<String>, filter: &str) -> Result<Dir
     };
     let (is_root, all_users) = match page.call::<AuthUserListResponse>(AuthUserListRequest {}).await
     {
-        Err(Error::PermissionDenied) => (false, own.into_iter().collect()),
+        Err(Error::PermissionDenied) if let Some(own) = own => (false, vec![own]),
         list => (true, list?.users),
     };
     let users: Vec<_> = try_join_all(listed(&all_users).into_iter().map(async |name| {
@@ -81,6 +82,8 @@ struct State {
     page: PageHandle,
     actions: Actions,
     directory: RwSignal<Directory>,
+    /// The user whose form for a new password is open.
+    password_of: RwSignal<Option<String>>,
 }
 
 impl State {
@@ -95,7 +98,26 @@ impl State {
         self.actions.run(self.send(requests, done));
     }
 
-    fn ask(self, consequences: String, label: String, request: Request) {
+    /// Shows why a change was not sent.
+    fn refuse(self, why: &'static str) {
+        self.actions.run(async move { Err(Error::Invalid(why.into())) });
+    }
+
+    fn close_password_form(self) {
+        self.password_of.set(None);
+        move_focus_after_render(&[".access h2"]);
+    }
+
+    fn ask(self, mut consequences: String, label: String, request: Request) {
+        if removes_root(&request) {
+            if self.directory.read_untracked().is_enabled {
+                return self.refuse(
+                    "while logins are on, the cluster needs the user root with the role root, so \
+                     that somebody can manage it. Turn logins off first",
+                );
+            }
+            consequences += " Logins can be turned on only if the user root has the role root.";
+        }
         let work = move || self.send(vec![request.clone()], "Done.".into());
         self.actions.ask(consequences, label, work);
     }
@@ -116,18 +138,26 @@ impl State {
     }
 }
 
+/// Whether a request takes away the user root, the role root, or that role from that user.
+fn removes_root(request: &Request) -> bool {
+    match request {
+        Request::UserDelete(delete) => delete.name == ROOT,
+        Request::RoleDelete(delete) => delete.role == ROOT,
+        Request::UserRevokeRole(revoke) => revoke.name == ROOT && revoke.role == ROOT,
+        _ => false,
+    }
+}
+
 #[component]
 pub(crate) fn Access(page: PageHandle) -> impl IntoView {
-    let state = State { page, actions: Actions::new(page), directory: RwSignal::default() };
+    let (actions, password_of) = (Actions::new(page), RwSignal::default());
+    let state = State { page, actions, directory: RwSignal::default(), password_of };
     let (directory, filter) = (state.directory, RwSignal::new(String::new()));
     let (error, reads) = (RwSignal::new(Some("Reading…".to_owned())), StoredValue::new(0));
     // Other clients, such as the terminal, change users too. Each change has a new auth revision.
     let seen = RwSignal::new(None);
     let changed = Memo::new(move |_| seen.get());
-    page.poll(async move || {
-        let status = page.call::<AuthStatusResponse>(AuthStatusRequest {}).await.ok();
-        seen.set(status.map(|status| (status.enabled, status.auth_revision)));
-    });
+    page.poll(async move || seen.set(page.auth_state().await));
     Effect::new(move |_| {
         state.actions.ended.track();
         follow(changed);
@@ -136,6 +166,10 @@ pub(crate) fn Access(page: PageHandle) -> impl IntoView {
         page.spawn(async move {
             let found = read(page, own, &filter).await;
             if reads.get_value() == number {
+                if found.as_ref().is_err_and(|error| error.code() == Code::Unavailable) {
+                    // The next answer to the poll then counts as a change.
+                    seen.set(None);
+                }
                 error.set(found.as_ref().err().map(explain));
                 directory.set(found.unwrap_or_default());
             }
@@ -148,6 +182,7 @@ pub(crate) fn Access(page: PageHandle) -> impl IntoView {
             (true, false) => "These are your own roles. Only root sees and changes all.".into(),
         })
     };
+    let title = move |all, own| move || if state.is_root() { all } else { own };
     let is_long =
         move || directory.with(|all| all.all_users.len().max(all.all_roles.len()) > LISTED_MAX);
     view! {
@@ -167,16 +202,20 @@ pub(crate) fn Access(page: PageHandle) -> impl IntoView {
             </label>
             <div class="users-and-roles" hidden=move || error.read().is_some()>
                 <div>
-                    <h3>"Users"</h3>
+                    <h3>{title("Users", "Your user")}</h3>
                     <ul>
                         <For each=move || directory.get().users key=Clone::clone let(user)>
                             {user_row(state, user)}
                         </For>
                     </ul>
+                    <For each=move || password_of.get().filter(|_| state.is_root()) key=Clone::clone
+                        let(name)>
+                        <PasswordForm state name/>
+                    </For>
                     <UserForms state/>
                 </div>
                 <div>
-                    <h3>"Roles"</h3>
+                    <h3>{title("Roles", "Your roles")}</h3>
                     <ul>
                         <For each=move || directory.get().roles key=|role| format!("{role:?}")
                             let(role)>
@@ -200,7 +239,7 @@ fn switch_logins(state: State) {
                             Without root's password, logins cannot be turned off again.";
         state.ask(consequences.into(), "Require logins".into(), AuthEnableRequest {}.into());
     } else {
-        state.actions.run(async { Err(Error::Invalid("add the user root first".into())) });
+        state.refuse("add the user root first");
     }
 }
 
@@ -220,9 +259,15 @@ fn user_row(state: State, (name, roles): (String, Vec<String>)) -> impl IntoView
         let consequences = format!("{} cannot log in any more.", shown(&request.name));
         state.ask(consequences, "Delete the user".into(), request.clone().into());
     };
+    let user = name.clone();
+    let change_password = move || {
+        state.password_of.set(Some(user.clone()));
+        move_focus_after_render(&[".access .password input"]);
+    };
     view! {
         <li data-user=name.clone()>
             <strong>{shown(&name)}</strong>
+            {state.button("Change password", format!("of {name}"), change_password)}
             {state.button("Delete", format!("the user {name}"), delete)}
             <ul>{roles.into_iter().map(role).collect_view()}</ul>
         </li>
@@ -254,113 +299,5 @@ fn role_row(state: State, (name, permissions): (String, Vec<Permission>)) -> imp
             {state.button("Delete", format!("the role {name}"), delete)}
             <ul>{permissions.into_iter().map(permission).collect_view()}</ul>
         </li>
-    }
-}
-
-#[component]
-fn Text(
-    label: &'static str,
-    value: RwSignal<String>,
-    /// The names that are suggested.
-    #[prop(optional)]
-    names: Option<Signal<Vec<String>>>,
-) -> impl IntoView {
-    let list = format!("names-of-{}", label.replace(' ', "-"));
-    let options = move || {
-        let option = |name: String| view! { <option value=name/> };
-        names.map(|names| names.get().into_iter().take(LISTED_MAX).map(option).collect_view())
-    };
-    view! {
-        <label>
-            {label}
-            <input type="text" required autocomplete="off" spellcheck="false" autocapitalize="off"
-                list=list.clone() bind:value=value/>
-        </label>
-        <datalist id=list>{options}</datalist>
-    }
-}
-
-#[component]
-fn UserForms(state: State) -> impl IntoView {
-    let [name, password, grantee, role] = [(); 4].map(|()| RwSignal::new(String::new()));
-    let users = Signal::derive(move || state.directory.read().all_users.clone());
-    let roles = Signal::derive(move || state.directory.read().all_roles.clone());
-    let exists = move || users.read().contains(&name.get());
-    let save = move |event: SubmitEvent| {
-        event.prevent_default();
-        let (name, password) =
-            (name.get(), password.try_update(std::mem::take).unwrap_or_default());
-        let done = format!("{name} has its password.");
-        let grant = AuthUserGrantRoleRequest { user: ROOT.into(), role: ROOT.into() };
-        let is_new_root = name == ROOT && !exists();
-        let mut requests = vec![match exists() {
-            true => AuthUserChangePasswordRequest { name, password, ..<_>::default() }.into(),
-            false => AuthUserAddRequest { name, password, ..<_>::default() }.into(),
-        }];
-        requests.extend(is_new_root.then(|| grant.into()));
-        state.change(requests, done);
-    };
-    let grant = move |event: SubmitEvent| {
-        event.prevent_default();
-        let request = AuthUserGrantRoleRequest { user: grantee.get(), role: role.get() };
-        state.change(vec![request.into()], "The role is granted.".into());
-    };
-    view! {
-        <form hidden=move || !state.is_root() on:submit=save>
-            <Text label="Name of the user" value=name names=users/>
-            <label>
-                "Its password"
-                <input type="password" required autocomplete="new-password" bind:value=password/>
-            </label>
-            <button type="submit">
-                {move || if exists() { "Change the password" } else { "Add the user" }}
-            </button>
-        </form>
-        <form hidden=move || !state.is_root() on:submit=grant>
-            <Text label="Give the user" value=grantee names=users/>
-            <Text label="the role" value=role names=roles/>
-            <button type="submit">"Grant"</button>
-        </form>
-    }
-}
-
-#[component]
-fn RoleForm(state: State) -> impl IntoView {
-    let [name, keys] = [(); 2].map(|()| RwSignal::new(String::new()));
-    let (right, scope) = (RwSignal::new("0".to_owned()), RwSignal::new("prefix".to_owned()));
-    let roles = Signal::derive(move || state.directory.read().all_roles.clone());
-    let permit = move |event: SubmitEvent| {
-        event.prevent_default();
-        let (key, range_end) = match &*scope.get() {
-            "key" => (keys.get().into(), Bytes::new()),
-            "prefix" => prefix_range(&keys.get().into()),
-            _ => prefix_range(&Bytes::new()),
-        };
-        let perm = Some(Permission { perm_type: right.get().parse().unwrap_or(0), key, range_end });
-        let name = name.get();
-        let add =
-            (!roles.read().contains(&name)).then(|| AuthRoleAddRequest { name: name.clone() });
-        let grant = AuthRoleGrantPermissionRequest { name, perm }.into();
-        let requests = add.map(Request::from).into_iter().chain([grant]).collect();
-        state.change(requests, "The permission is granted.".into());
-    };
-    let option =
-        |(number, right): (usize, &'static str)| view! { <option value=number>{right}</option> };
-    view! {
-        <form hidden=move || !state.is_root() on:submit=permit>
-            <Text label="Role, new or old" value=name names=roles/>
-            <select aria-label="May" bind:value=right>
-                {RIGHTS.into_iter().enumerate().map(option).collect_view()}
-            </select>
-            <select aria-label="Which keys" bind:value=scope>
-                <option value="prefix">"the prefix"</option>
-                <option value="key">"the key"</option>
-                <option value="all">"all keys"</option>
-            </select>
-            <Show when=move || scope.get() != "all">
-                <Text label="Prefix or key" value=keys/>
-            </Show>
-            <button type="submit">"Permit"</button>
-        </form>
     }
 }
