@@ -28,6 +28,11 @@ impl Budget {
         self.keys == 0 || self.bytes == 0
     }
 
+    /// The lookups that are left.
+    pub(crate) fn keys(&self) -> usize {
+        self.keys
+    }
+
     /// The pairs of this size that the turn can still read, and their bytes.
     pub(crate) fn remaining(&self, pair_bytes: usize) -> (usize, usize) {
         let bytes = self.bytes.min(BYTES);

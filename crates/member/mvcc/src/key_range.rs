@@ -68,16 +68,4 @@ impl KeyRange {
             Self::From(start) => (Bound::Included(start), Bound::Unbounded),
         }
     }
-
-    /// A prefix that all keys of this range share.
-    pub(crate) fn common_prefix(&self) -> &[u8] {
-        match self {
-            Self::Key(key) => key,
-            Self::Range(start, end) => {
-                let same = start.iter().zip(end.iter()).take_while(|(a, b)| a == b).count();
-                &start[..same]
-            }
-            Self::From(_) => &[],
-        }
-    }
 }

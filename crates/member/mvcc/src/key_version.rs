@@ -26,6 +26,11 @@ impl Revision {
     pub fn last(main: i64) -> Self {
         Self { main, sub: u32::MAX }
     }
+
+    /// The lowest revision that the next change can have.
+    pub(crate) fn successor(self) -> Self {
+        Self { sub: self.sub.saturating_add(1), ..self }
+    }
 }
 
 /// An entry of the index: one version of a key, without its value.

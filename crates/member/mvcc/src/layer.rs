@@ -124,8 +124,16 @@ impl Layer {
 
     /// The versions of a key from revision `main` on.
     pub(crate) fn versions(&self, key: &[u8], main: i64) -> &[KeyVersion] {
-        let versions = self.keys.get(key).map_or(&[][..], Vec::as_slice);
-        &versions[versions.partition_point(|version| version.at.main < main)..]
+        since(self.keys.get(key).map_or(&[][..], Vec::as_slice), main)
+    }
+
+    /// For each key of a range, its versions from revision `main` on.
+    pub(crate) fn versions_from(
+        &self,
+        range: &KeyRange,
+        main: i64,
+    ) -> impl Iterator<Item = &[KeyVersion]> {
+        self.keys.range::<[u8], _>(range.bounds()).map(move |(_, versions)| since(versions, main))
     }
 
     /// All keys with all their versions.
@@ -169,6 +177,10 @@ impl Layer {
     pub(crate) fn rows(&self, from: Revision) -> &[(Revision, KeyValue)] {
         &self.rows[self.rows.partition_point(|(at, _)| *at < from)..]
     }
+}
+
+fn since(versions: &[KeyVersion], main: i64) -> &[KeyVersion] {
+    &versions[versions.partition_point(|version| version.at.main < main)..]
 }
 
 fn newest(versions: &[KeyVersion], main: i64) -> Option<KeyVersion> {

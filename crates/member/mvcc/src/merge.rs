@@ -84,7 +84,9 @@ impl Store {
         key: &[u8],
         main: i64,
     ) -> impl Iterator<Item = Result<KeyVersion>> {
-        let base = self.base.iter().flat_map(move |base| base.versions(key, Revision::first(main)));
+        // Skip the base if all its rows are older than `main`.
+        let overlapping = self.base.iter().filter(move |base| main <= base.summary().revision);
+        let base = overlapping.flat_map(move |base| base.versions(key, Revision::first(main)));
         let in_layer = move |layer: &Layer| layer.versions(key, main).to_vec();
         let flushing = self.flushing.iter().flat_map(move |layer| in_layer(&layer.changes));
         let memory = flushing.chain(in_layer(&self.recent));

@@ -20,6 +20,10 @@ pub(super) const OPERATORS_ALARM: u64 = 1;
 /// The maximum number of concurrent watches.
 const MAX_WATCHES: usize = 6;
 
+/// The same in a run with many watches, and how many of them begin at once.
+const MANY_WATCHES: usize = 48;
+const WATCHES_AT_ONCE: usize = 12;
+
 /// The number of puts at each member while an alarm is disarmed, one per latency of the network.
 const DISARM_ROUNDS: usize = 3;
 
@@ -204,14 +208,21 @@ impl Simulation {
         RangeRequest { key, range_end, ..RangeRequest::default() }
     }
 
-    /// Resumes a watch whose session was lost, or creates a new watch.
+    /// Resumes watches whose session was lost, or creates new ones. Those that begin at once are
+    /// behind together, so they share the reading of history.
     fn watch(&mut self, client: &str) {
-        let watch = match self.watches_to_resume.pop() {
-            Some(watch) => watch,
-            None if self.watches.len() >= MAX_WATCHES => return,
-            None => self.new_watch(),
+        let (count, max) = match self.plan.many_watches {
+            true => (WATCHES_AT_ONCE, MANY_WATCHES),
+            false => (1, MAX_WATCHES),
         };
-        self.begin_watch(client, watch);
+        for _ in 0..count {
+            let watch = match self.watches_to_resume.pop() {
+                Some(watch) => watch,
+                None if self.watches.len() >= max => return,
+                None => self.new_watch(),
+            };
+            self.begin_watch(client, watch);
+        }
     }
 
     pub(super) fn begin_watch(&mut self, client: &str, watch: Watch) {
@@ -234,6 +245,12 @@ impl Simulation {
             _ => Some(newest + 1),
         };
         let (key, range_end) = match self.random.between(0, 3) {
+            _ if self.plan.many_watches && self.random.in_1000(700) => {
+                let (a, b) = (self.key(), self.key());
+                let last = if self.random.in_1000(500) { &a } else { (&a).max(&b) };
+                let range_end = api::prefix_end(last);
+                (a, range_end)
+            }
             0 => (self.key(), Bytes::new()),
             _ => (Bytes::from_static(b"k"), Bytes::from_static(b"l")),
         };

@@ -106,7 +106,7 @@ const TEST_EDGES: &[(&str, &[&str])] = &[
 const CORE: &[(&str, &[&str])] = &[
     // snow is built without a generator of randomness: the caller provides its ephemeral keys.
     ("api", &["bytes", "postcard", "prost", "serde", "sha2", "snow", "thiserror", "x25519-dalek"]),
-    ("mvcc", &["bytes", "crc32c", "litemap", "prost", "thiserror"]),
+    ("mvcc", &["bytes", "crc32c", "prost", "thiserror"]),
     ("wal", &["bytes", "crc32c", "goldenscript", "litemap", "thiserror"]),
     // redb does its I/O only through a backend that this crate provides. fs4 and rayon-core are
     // used only by the module `std_fs`, for the files of native servers.

@@ -1,124 +1,211 @@
 //! Sends history to the watches that are behind, within a budget at each step.
-
-use std::ops::Bound;
+//!
+//! ```text
+//!  revisions ──────────────────────────────────────────────────────────► newest
+//!  watches     a  b c      d                 e                      f
+//!              └─ window ────┘ ─►                                   └─► alone
+//! ```
+//!
+//! Most work goes to the oldest watches. A [`Window`] is read from their revision on, and each
+//! watch in it looks up its own events there. They all reach the window's end, and so they gather
+//! the later watches on their way: history is read once, whatever the ranges.
+//!
+//! The rest of the work goes to the newest watch, which thus does not wait for those far behind.
 
 use api::Result;
-use api::kv::KeyValue;
-use api::watch::{Event, WatchResponse};
+use api::watch::WatchResponse;
 
-use super::{HistoryPosition, Watch, WatchKey, WatchLimits, Watchers, event};
+use super::reader::{History, Reader, Source};
+use super::window::Window;
+use super::{WatchKey, Watchers};
+use crate::budget::Budget;
 use crate::key_range::KeyRange;
-use crate::key_version::Revision;
+use crate::layer::Layer;
 use crate::store::Store;
 
-/// The events of one watch from a part of history.
-struct Part {
-    /// The events of complete revisions.
-    events: Vec<Event>,
-    /// The number of rows (stored changes) that were read.
-    rows: usize,
-    /// The size of the events.
-    bytes: usize,
-    /// The position to continue from; `None` if the watch has caught up.
-    behind: Option<HistoryPosition>,
+/// The work for the oldest watches, as a multiple of that for the newest.
+const OLDEST_SHARE: i64 = 4;
+
+/// The work in progress for the watches that are behind.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CatchUp {
+    window: Option<Window>,
+    /// Only one watch reads at a time, because its buffered events take memory.
+    reader: Option<Reader>,
+    /// Whom the current work is for.
+    side: Side,
+    /// The work for the oldest watches, less [`OLDEST_SHARE`] times that for the newest.
+    balance: i64,
+    /// The rows of earlier windows. Dropping a large one at once would stall requests.
+    garbage: Vec<Layer>,
 }
 
-impl Part {
-    /// Adds the events of a revision that is complete now.
-    fn add_revision(&mut self, events: &mut Vec<Event>) {
-        // Take the whole vector if possible: this avoids copying the events of a large revision.
-        match self.events.is_empty() {
-            true => self.events = std::mem::take(events),
-            false => self.events.append(events),
+#[derive(Clone, Copy, Debug, Default)]
+enum Side {
+    #[default]
+    Oldest,
+    Newest,
+}
+
+impl CatchUp {
+    /// Whether a later step has something to finish.
+    pub(super) fn is_busy(&self) -> bool {
+        self.reader.is_some() || self.window.is_some() || !self.garbage.is_empty()
+    }
+
+    /// Ends the turn of a watch that has ended. A new watch may get the same key.
+    pub(super) fn forget(&mut self, key: WatchKey) {
+        self.reader.take_if(|reader| reader.key == key);
+    }
+
+    fn close_window(&mut self) {
+        self.garbage.extend(self.window.take().map(Window::into_rows));
+    }
+
+    /// Frees about this many rows of earlier windows.
+    fn free(&mut self, mut rows: usize) {
+        while let Some(layer) = self.garbage.pop_if(|layer| layer.len() <= rows) {
+            rows -= layer.len();
+        }
+        if let Some(layer) = self.garbage.last_mut() {
+            layer.free_flushed(rows);
         }
     }
 }
 
 impl Watchers {
-    /// Lets the watches that are behind read history round-robin, up to the limits of one step.
+    /// Lets the watches that are behind read history, up to the limits of one step.
     pub(super) fn catch_up(&mut self, store: &Store) -> Result<()> {
-        let mut limits = self.limits;
-        // Bound the turns by the number of watches, so that one step is at most one round.
-        for _ in 0..self.behind.len() {
-            if limits.step_rows == 0 || limits.step_bytes == 0 {
-                break;
-            }
-            let Some(key) = self.next_turn() else { break };
-            let (rows, bytes) = self.read_more(store, key, limits)?;
-            limits.step_rows = limits.step_rows.saturating_sub(rows.max(1));
-            limits.step_bytes = limits.step_bytes.saturating_sub(bytes);
+        let mut budget = Budget::new(self.limits.step_rows);
+        // A step has no more answers than there are watches, so a single one takes short steps.
+        let max_queued = self.queue.len() + self.behind.len().max(1);
+        while self.has_readers() && !budget.is_spent() && self.queue.len() < max_queued {
+            let before = budget.keys();
+            self.advance(store, &mut budget)?;
+            let work = (if budget.is_spent() { before } else { before - budget.keys() }) as i64;
+            self.catch_up.balance += match self.catch_up.side {
+                Side::Oldest => work,
+                Side::Newest => -OLDEST_SHARE * work,
+            };
         }
+        if !self.has_readers() {
+            self.catch_up.close_window();
+            self.catch_up.balance = 0;
+        }
+        self.catch_up.free(self.limits.step_rows);
         Ok(())
     }
 
-    /// The watch whose turn it is. A watch in the middle of a revision goes first, because its
-    /// buffered events take memory until the revision is complete.
-    fn next_turn(&mut self) -> Option<WatchKey> {
-        let is_mid_revision =
-            |watch: &mut Watch| watch.behind.as_ref().is_some_and(HistoryPosition::is_mid_revision);
-        if self.behind.contains(&self.last_served)
-            && self.watch(self.last_served).is_some_and(is_mid_revision)
-        {
-            return Some(self.last_served);
-        }
-        let later = self.behind.range((Bound::Excluded(self.last_served), Bound::Unbounded)).next();
-        let key = *later.or_else(|| self.behind.first())?;
-        self.last_served = key;
-        Some(key)
+    fn has_readers(&self) -> bool {
+        self.catch_up.reader.is_some() || !self.behind.is_empty()
     }
 
-    /// Lets one watch read history. Returns the number of rows that it read, and the size of its
-    /// events.
-    fn read_more(
+    /// Continues the current turn, or prepares the next.
+    fn advance(&mut self, store: &Store, budget: &mut Budget) -> Result<()> {
+        if let Some(reader) = self.catch_up.reader.take() {
+            return self.continue_turn(store, reader, budget);
+        }
+        self.catch_up.side = if self.catch_up.balance > 0 { Side::Newest } else { Side::Oldest };
+        self.catch_up.reader = match self.catch_up.side {
+            Side::Newest => {
+                self.behind.last().map(|(next, key)| Reader::new(*key, *next, Source::Store))
+            }
+            Side::Oldest if self.catch_up.window.is_some() => self.next_in_window(store, budget)?,
+            Side::Oldest => self.begin_with_oldest(store),
+        };
+        Ok(())
+    }
+
+    /// Opens a window at the oldest watch if that pays, or else gives it a turn alone.
+    fn begin_with_oldest(&mut self, store: &Store) -> Option<Reader> {
+        let mut oldest = self.behind.iter().copied();
+        let (next, key) = oldest.next()?;
+        let is_near = |(other, _): (i64, _)| other - next <= self.limits.step_rows as i64;
+        if (store.compact_revision()..=self.synced_revision).contains(&next)
+            && oldest.next().is_some_and(is_near)
+            && self.range_to_filter(key).is_some()
+        {
+            self.catch_up.window = Some(Window::at(next));
+            return None;
+        }
+        Some(Reader::new(key, next, Source::Store))
+    }
+
+    /// Fills the window, and begins the turn of its next watch. Closes it if there is none.
+    fn next_in_window(&mut self, store: &Store, budget: &mut Budget) -> Result<Option<Reader>> {
+        let Some(window) = &mut self.catch_up.window else { return Ok(None) };
+        if !window.fill(store, self.synced_revision, &self.behind, &self.limits, budget)? {
+            return Ok(None);
+        }
+        let Some((next, key)) = window.pick(&self.behind) else {
+            self.catch_up.close_window();
+            return Ok(None);
+        };
+        // A window is empty if the host has no memory for its first revision.
+        let window = self.catch_up.window.as_ref().filter(|window| next < window.end());
+        let source =
+            window.zip(self.range_to_filter(key)).map_or(Source::Store, |(window, range)| {
+                window.find(range, next, budget).map_or(Source::Window, Source::Found)
+            });
+        Ok(Some(Reader::new(key, next, source)))
+    }
+
+    /// The range of a watch, unless it is a single key, whose changes the store's index has.
+    fn range_to_filter(&self, (session, id): WatchKey) -> Option<&KeyRange> {
+        let range = &self.sessions.get(&session)?.watches.get(&id)?.range;
+        (!matches!(range, KeyRange::Key(_))).then_some(range)
+    }
+
+    /// Lets a watch read one answer, and sends that.
+    fn continue_turn(
         &mut self,
         store: &Store,
-        key: WatchKey,
-        limits: WatchLimits,
-    ) -> Result<(usize, usize)> {
-        let synced_revision = self.synced_revision;
-        let Some(watch) = self.watch(key) else { return Ok((0, 0)) };
-        let Some(behind) = watch.behind.take() else { return Ok((0, 0)) };
-        if behind.next.main < store.compact_revision() {
-            self.cancel_compacted(key, store.compact_revision());
-            return Ok((0, 0));
+        mut reader: Reader,
+        budget: &mut Budget,
+    ) -> Result<()> {
+        let key = reader.key;
+        if let Some(why) = self.reason_to_cancel(store, &reader) {
+            budget.spend(0);
+            self.cancel_with(key, why);
+            return Ok(());
         }
-        if behind.bytes > limits.revision_bytes {
+        let session = &self.sessions[&key.0];
+        let watch = (&session.watches[&key.1], session.held);
+        let (newest, window) = (self.synced_revision, self.catch_up.window.as_ref());
+        let rows = budget.keys();
+        let answer =
+            reader.read(&History { store, newest, window }, watch, &self.limits, budget)?;
+        // A turn costs something even if it has found no row.
+        budget.spend_keys(usize::from(budget.keys() == rows));
+        self.set_position(key, Some(reader.next.main).filter(|next| *next <= newest));
+        if !answer.events.is_empty() {
+            self.send(key, store.revision(), answer.events);
+        }
+        self.catch_up.reader = (!answer.ends_turn).then_some(reader);
+        Ok(())
+    }
+
+    fn reason_to_cancel(&self, store: &Store, reader: &Reader) -> Option<WatchResponse> {
+        if reader.next.main < store.compact_revision() {
+            return Some(compacted(store.compact_revision()));
+        }
+        (reader.bytes > self.limits.revision_bytes).then(|| {
             let cancel_reason = format!(
                 "kvorum: this member has no memory for the events of revision {}; watch from the \
                  next one, fewer keys, or without prev_kv",
-                behind.next.main
+                reader.next.main
             );
-            self.cancel_with(key, WatchResponse { cancel_reason, ..WatchResponse::default() });
-            return Ok((0, 0));
-        }
-        let part = read(store, watch, behind, synced_revision, limits)?;
-        watch.behind = part.behind;
-        if watch.behind.is_none() {
-            let range = watch.range.clone();
-            self.behind.remove(&key);
-            self.synced.insert(&range, key);
-        }
-        if !part.events.is_empty() {
-            self.send(key, store.revision(), part.events);
-        }
-        Ok((part.rows, part.bytes))
+            WatchResponse { cancel_reason, ..WatchResponse::default() }
+        })
     }
 
     /// Cancels all watches as compacted. A replica calls this when its history gets a gap up to
     /// `compact_revision`, since watches would miss the events in the gap.
     pub fn cancel_all(&mut self, compact_revision: i64) {
-        let all = self
-            .sessions
-            .iter()
-            .flat_map(|(session, state)| state.watches.keys().map(move |id| (*session, *id)));
-        for key in all.collect::<Vec<WatchKey>>() {
-            self.cancel_compacted(key, compact_revision);
+        for key in self.keys() {
+            self.cancel_with(key, compacted(compact_revision));
         }
-    }
-
-    /// Cancels a watch whose next revision is compacted. As in etcd the header stays empty.
-    fn cancel_compacted(&mut self, key: WatchKey, compact_revision: i64) {
-        self.cancel_with(key, WatchResponse { compact_revision, ..WatchResponse::default() });
+        self.catch_up.close_window();
     }
 
     fn cancel_with(&mut self, key: WatchKey, why: WatchResponse) {
@@ -127,65 +214,7 @@ impl Watchers {
     }
 }
 
-/// Reads history for a watch up to revision `synced_revision`, or until a limit is reached.
-fn read(
-    store: &Store,
-    watch: &Watch,
-    from: HistoryPosition,
-    synced_revision: i64,
-    limits: WatchLimits,
-) -> Result<Part> {
-    // Events of the current revision are buffered until that revision is complete.
-    let HistoryPosition { next, mut events, mut bytes } = from;
-    let mut part = Part { events: Vec::new(), rows: 0, bytes: 0, behind: None };
-    let mut revision = next.main;
-    for item in changes(store, &watch.range, next) {
-        let (at, row) = item?;
-        if at.main > synced_revision {
-            break;
-        }
-        if at.main != revision {
-            (revision, bytes) = (at.main, 0);
-            part.add_revision(&mut events);
-        }
-        let step_spent = part.rows >= limits.step_rows || part.bytes >= limits.step_bytes;
-        let batch_full =
-            part.events.len() >= limits.batch_events || part.bytes >= limits.batch_bytes;
-        if step_spent || (batch_full && events.is_empty()) {
-            part.behind = Some(HistoryPosition { next: at, events, bytes });
-            return Ok(part);
-        }
-        part.rows += 1;
-        if !watch.range.contains(&row.key) {
-            continue;
-        }
-        if let Some(event) = event::event(store, watch, &row)? {
-            part.bytes += event.estimated_size();
-            bytes = bytes.saturating_add(event.estimated_size());
-            events.push(event);
-        }
-    }
-    part.add_revision(&mut events);
-    Ok(part)
-}
-
-/// The changes from a revision on that may affect a range, in order. For a single key the index
-/// yields exactly its changes; for other ranges the caller has to filter all changes.
-fn changes<'a>(
-    store: &'a Store,
-    range: &'a KeyRange,
-    from: Revision,
-) -> Box<dyn Iterator<Item = Result<(Revision, KeyValue)>> + 'a> {
-    match range {
-        KeyRange::Key(key) => {
-            let versions = store.versions(key, from.main);
-            let versions = versions
-                .filter(move |item| item.as_ref().map_or(true, |version| version.at >= from));
-            Box::new(versions.map(|version| {
-                let version = version?;
-                Ok((version.at, store.row(version)?))
-            }))
-        }
-        _ => Box::new(store.rows(from, i64::MAX)),
-    }
+/// The reason to cancel a watch whose next revision is compacted. As in etcd the header is empty.
+fn compacted(compact_revision: i64) -> WatchResponse {
+    WatchResponse { compact_revision, ..WatchResponse::default() }
 }

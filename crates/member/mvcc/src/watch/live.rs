@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::Result;
 use api::watch::Event;
 
-use super::{HistoryPosition, WatchKey, Watchers, event};
+use super::{WatchKey, Watchers, event};
 use crate::key_version::Revision;
 use crate::store::Store;
 
@@ -52,8 +52,8 @@ impl Watchers {
             if let Some(last) = batch.events.last() {
                 self.send(key, last.kv.mod_revision, batch.events);
             }
-            if let Some(next) = batch.behind {
-                self.fall_behind(key, next);
+            if batch.behind.is_some() {
+                self.set_position(key, batch.behind);
             }
         }
         self.unmatched = unmatched.map(Revision::first);
@@ -78,12 +78,12 @@ impl Watchers {
                 break;
             }
             round.work += 1;
-            for key in self.synced.matching(&row.key) {
+            for (start, key) in self.synced.matching(&row.key) {
                 round.work += 1;
                 let Some(session) = self.sessions.get(&key.0) else { continue };
                 let Some(watch) = session.watches.get(&key.1) else { continue };
                 let batch = batches.entry(key).or_default();
-                if at.main < watch.start || batch.behind.is_some() {
+                if at.main < start || batch.behind.is_some() {
                     continue;
                 }
                 let mid_revision =
@@ -124,12 +124,11 @@ impl Watchers {
                 self.unmatched = Some(at);
                 break;
             }
-            let matching: Vec<WatchKey> = self.synced.matching(&row.key).collect();
+            let matching = self.synced.matching(&row.key);
             work += 1 + matching.len();
-            for key in matching {
+            for (start, key) in matching {
                 // A watch that starts later needs none of these events.
-                let start = self.watch(key).map_or(0, |watch| watch.start);
-                self.fall_behind(key, at.main.max(start));
+                self.set_position(key, Some(at.main.max(start)));
             }
         }
         Ok(())
@@ -138,17 +137,11 @@ impl Watchers {
     /// Makes all watches read history from revision `first`, which is already compacted. When they
     /// try, those that start before the compact revision are cancelled.
     fn all_fall_behind(&mut self, first: i64) {
-        self.synced.clear();
-        for (session, state) in &mut self.sessions {
-            for (id, watch) in &mut state.watches {
-                if watch.behind.is_none() {
-                    // A watch that starts later needs none of these events.
-                    watch.behind = Some(HistoryPosition::at(first.max(watch.start)));
-                    if !state.held {
-                        self.behind.insert((*session, *id));
-                    }
-                }
-            }
+        for key in self.keys() {
+            let Some(watch) = self.watch(key).filter(|it| it.behind.is_none()) else { continue };
+            // A watch that starts later needs none of these events.
+            let next = first.max(watch.start);
+            self.set_position(key, Some(next));
         }
     }
 }

@@ -10,16 +10,17 @@
 //! ```
 //!
 //! A *synced* watch was sent all events up to [`Watchers::synced_revision`], and is found by key
-//! when a key changes. A watch that is *behind* reads history in bounded steps, round-robin with
-//! others. No event is ever dropped: a watch that cannot be served now falls behind. So do the
-//! watches of a session (a client's watch stream) that is *held* because the client reads too
-//! slowly.
+//! when a key changes. Watches that are *behind* read history together, in bounded steps.
+//! No event is ever dropped: a watch that cannot be served now falls behind. So do the watches of a
+//! session (a client's watch stream) that is *held* because the client reads too slowly.
 
 mod catch_up;
 mod event;
 mod live;
-mod lookup;
+mod reader;
 mod request;
+mod synced;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -29,10 +30,16 @@ use api::{Result, limits};
 use crate::key_range::KeyRange;
 use crate::key_version::Revision;
 use crate::store::{Store, header};
-use lookup::WatchIndex;
+use catch_up::CatchUp;
+use synced::SyncedWatches;
 
 /// Identifies a watch by its session and its watch id.
 type WatchKey = (u64, i64);
+
+const FIRST_WATCH: WatchKey = (0, i64::MIN);
+
+/// Watches in the order of a revision that each has.
+type WatchesByRevision = BTreeSet<(i64, WatchKey)>;
 
 #[derive(Clone, Debug)]
 struct Watch {
@@ -46,31 +53,8 @@ struct Watch {
     progress_notify: bool,
     /// Whether no event was sent since the last call of [`Watchers::notify_progress`].
     idle: bool,
-    /// The position in history; `None` for a synced watch.
-    behind: Option<HistoryPosition>,
-}
-
-/// The position in history of a watch that is behind.
-#[derive(Clone, Debug)]
-struct HistoryPosition {
-    /// The next change to read.
-    next: Revision,
-    /// The buffered events of an incomplete revision, which are sent together.
-    events: Vec<Event>,
-    /// The size of those events.
-    bytes: usize,
-}
-
-impl HistoryPosition {
-    /// The position at the beginning of a revision.
-    fn at(main: i64) -> Self {
-        Self { next: Revision::first(main), events: Vec::new(), bytes: 0 }
-    }
-
-    /// Whether the position is in the middle of a revision, with buffered events.
-    fn is_mid_revision(&self) -> bool {
-        !self.events.is_empty()
-    }
+    /// The next revision to read from history; `None` for a synced watch.
+    behind: Option<i64>,
 }
 
 /// The watches of one session.
@@ -97,10 +81,10 @@ struct WatchLimits {
     live_events: usize,
     /// The rows (stored changes) that one step reads, summed over all watches.
     step_rows: usize,
-    /// The estimated bytes of events that one step reads, and also the bytes that it returns.
+    /// The estimated bytes of events that one step returns.
     step_bytes: usize,
     /// The estimated bytes of one revision's events above which a watch is cancelled. It also
-    /// limits the events that one call of [`Watchers::changed`] collects.
+    /// limits the events that one call of [`Watchers::changed`] collects, and the size of a window.
     revision_bytes: usize,
 }
 
@@ -129,12 +113,10 @@ pub struct Watchers {
     sessions: BTreeMap<u64, Session>,
     /// Invariant: the number of watches in `sessions`.
     count: usize,
-    /// Synced watches, by key.
-    synced: WatchIndex<WatchKey>,
-    /// Watches that are behind, of sessions that are not held.
-    behind: BTreeSet<WatchKey>,
-    /// The watch in `behind` that had the last turn.
-    last_served: WatchKey,
+    synced: SyncedWatches,
+    /// Watches that are behind, of sessions that are not held, by their next revision.
+    behind: WatchesByRevision,
+    catch_up: CatchUp,
     /// Synced watches were sent all changes up to this revision, except those from `unmatched` on.
     synced_revision: i64,
     /// Set while a write is too large to be sent live: its next row to match against the watches.
@@ -151,9 +133,9 @@ impl Watchers {
         Self {
             sessions: BTreeMap::new(),
             count: 0,
-            synced: WatchIndex::default(),
+            synced: SyncedWatches::default(),
             behind: BTreeSet::new(),
-            last_served: (0, i64::MIN),
+            catch_up: CatchUp::default(),
             synced_revision: store.revision(),
             unmatched: None,
             limits: LIMITS,
@@ -205,8 +187,7 @@ impl Watchers {
         self.count -= ended.watches.len();
         debug_assert!(!self.sessions.is_empty() || self.count == 0);
         for (id, watch) in &ended.watches {
-            self.synced.remove(&watch.range, (session, *id));
-            self.behind.remove(&(session, *id));
+            self.unlist((session, *id), watch);
         }
     }
 
@@ -214,14 +195,15 @@ impl Watchers {
     /// memory, and read history once it is released. Responses to its requests are still sent.
     pub fn hold(&mut self, session: u64, held: bool) {
         let state = self.sessions.entry(session).or_default();
-        state.held = held;
-        let behind = state.watches.iter().filter(|(_, watch)| watch.behind.is_some());
-        for (id, _) in behind {
-            if held {
-                self.behind.remove(&(session, *id));
-            } else {
-                self.behind.insert((session, *id));
-            }
+        if std::mem::replace(&mut state.held, held) == held {
+            return;
+        }
+        for (id, watch) in &state.watches {
+            let Some(next) = watch.behind else { continue };
+            match held {
+                true => self.behind.remove(&(next, (session, *id))),
+                false => self.behind.insert((next, (session, *id))),
+            };
         }
     }
 
@@ -262,7 +244,8 @@ impl Watchers {
             None => self.catch_up(store)?,
         }
         let messages = self.take_messages();
-        let more = !self.behind.is_empty() || self.unmatched.is_some() || !self.queue.is_empty();
+        let is_reading = !self.behind.is_empty() || self.catch_up.is_busy();
+        let more = is_reading || self.unmatched.is_some() || !self.queue.is_empty();
         Ok(Step { messages, more })
     }
 
@@ -288,24 +271,42 @@ impl Watchers {
         self.sessions.get_mut(&session)?.watches.get_mut(&id)
     }
 
-    /// Makes a watch read history from revision `next` on.
-    fn fall_behind(&mut self, key: WatchKey, next: i64) {
+    fn keys(&self) -> Vec<WatchKey> {
+        let sessions = self.sessions.iter();
+        sessions.flat_map(|(to, state)| state.watches.keys().map(move |id| (*to, *id))).collect()
+    }
+
+    /// Makes a watch read history from revision `next` on, or with `None` makes it synced.
+    fn set_position(&mut self, key: WatchKey, next: Option<i64>) {
         let Some(session) = self.sessions.get_mut(&key.0) else { return };
         let Some(watch) = session.watches.get_mut(&key.1) else { return };
-        watch.behind = Some(HistoryPosition::at(next));
-        self.synced.remove(&watch.range, key);
-        if !session.held {
-            self.behind.insert(key);
+        match std::mem::replace(&mut watch.behind, next) {
+            Some(old) => drop(self.behind.remove(&(old, key))),
+            None => self.synced.remove(key, watch),
         }
+        match next {
+            Some(_) if session.held => {}
+            Some(next) => drop(self.behind.insert((next, key))),
+            None => self.synced.insert(key, watch),
+        }
+    }
+
+    /// Takes a watch that has ended out of `synced` or `behind`.
+    fn unlist(&mut self, key: WatchKey, watch: &Watch) {
+        match watch.behind {
+            Some(next) => drop(self.behind.remove(&(next, key))),
+            None => self.synced.remove(key, watch),
+        }
+        self.catch_up.forget(key);
     }
 
     /// The oldest revision whose events the watches of a session still have to read. `None` if they
     /// are synced, and the session is not held.
     pub fn next_revision(&self, session: u64) -> Option<i64> {
         let session = self.sessions.get(&session)?;
-        let behind = session.watches.values().filter_map(|watch| watch.behind.as_ref());
+        let behind = session.watches.values().filter_map(|watch| watch.behind);
         let synced = self.unmatched.map_or(self.synced_revision + 1, |next| next.main);
-        behind.map(|position| position.next.main).chain(session.held.then_some(synced)).min()
+        behind.chain(session.held.then_some(synced)).min()
     }
 
     /// The number of watches that are behind: they read history, or their session is held.
@@ -327,8 +328,7 @@ impl Watchers {
     fn remove(&mut self, key: WatchKey) -> Option<Watch> {
         let watch = self.sessions.get_mut(&key.0)?.watches.remove(&key.1)?;
         self.count -= 1;
-        self.synced.remove(&watch.range, key);
-        self.behind.remove(&key);
+        self.unlist(key, &watch);
         Some(watch)
     }
 

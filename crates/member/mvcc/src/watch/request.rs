@@ -3,7 +3,7 @@
 use api::watch::{FilterType, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Bytes, Error, Result};
 
-use super::{HistoryPosition, Session, Watch, Watchers};
+use super::{Session, Watch, Watchers};
 use crate::key_range::KeyRange;
 use crate::store::{Store, header};
 
@@ -64,19 +64,10 @@ impl Watchers {
         let next_revision = store.revision() + 1;
         let behind = match start {
             // A large write is still being matched. Start behind, so as not to be matched with it.
-            0 if self.unmatched.is_some() => Some(HistoryPosition::at(next_revision)),
+            0 if self.unmatched.is_some() => Some(next_revision),
             0 => None,
-            start => (start < next_revision || self.unmatched.is_some())
-                .then(|| HistoryPosition::at(start)),
+            start => (start < next_revision || self.unmatched.is_some()).then_some(start),
         };
-        let key = (session, id);
-        match behind {
-            None => self.synced.insert(&range, key),
-            Some(_) if state.held => {}
-            Some(_) => {
-                self.behind.insert(key);
-            }
-        }
         let watch = Watch {
             range,
             start,
@@ -88,6 +79,11 @@ impl Watchers {
             idle: true,
             behind,
         };
+        match behind {
+            None => self.synced.insert((session, id), &watch),
+            Some(_) if state.held => {}
+            Some(next) => drop(self.behind.insert((next, (session, id)))),
+        }
         state.watches.insert(id, watch);
         self.count += 1;
         Ok(id)

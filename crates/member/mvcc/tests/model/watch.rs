@@ -76,6 +76,37 @@ fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
+/// One of 20 keys, whose prefixes have one, four or all of them.
+fn prefixed_key() -> impl Strategy<Value = String> {
+    (0..5, 0..4).prop_map(|(prefix, key)| format!("p{prefix}{key}"))
+}
+
+/// Many watches of narrow and wide prefixes that fall behind: by bursts of writes, by deletions of
+/// many keys, by resuming together, and in held sessions.
+fn crowded_actions() -> impl Strategy<Value = Vec<Action>> {
+    let prefix = || (prefixed_key(), 1..4_usize).prop_map(|(key, len)| key[..len].to_owned());
+    let range =
+        move || prefix().prop_map(|key| (api::prefix_end(key.as_bytes()), Bytes::from(key)));
+    let put = prefixed_key().prop_map(|key| PutRequest { key: key.into(), ..<_>::default() });
+    let watch = (session(), range(), any::<bool>(), prop::option::of(-40..2_i64)).prop_map(
+        |(session, (range_end, key), prev_kv, start)| {
+            let create = WatchCreateRequest { key, range_end, prev_kv, ..<_>::default() };
+            Action::Create(session, create, start)
+        },
+    );
+    let delete = range().prop_map(|(range_end, key)| {
+        vec![Action::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })]
+    });
+    let burst = prop_oneof![
+        3 => prop::collection::vec(put.prop_map(Action::Put), 1..20),
+        2 => prop::collection::vec(watch, 1..10),
+        1 => delete,
+        4 => prop::collection::vec(Just(Action::Step), 1..12),
+        5 => prop::collection::vec(action(), 1..4),
+    ];
+    prop::collection::vec(burst, 1..30).prop_map(|bursts| bursts.concat())
+}
+
 /// A watch from the view of its client.
 #[derive(Clone, Debug)]
 struct ClientWatch {
@@ -223,7 +254,7 @@ impl World {
 
     fn drain(&mut self) -> Checked {
         // The history is short, so needing more steps than this means that the watches are stuck.
-        for _ in 0..2000 {
+        for _ in 0..50_000 {
             if !self.step()? {
                 return Ok(());
             }
@@ -327,6 +358,19 @@ proptest! {
         actions in prop::collection::vec(action(), 1..80),
         events in 1..5_usize,
         rows in 1..20_usize,
+    ) {
+        let mut world = World::new(events, rows);
+        for action in &actions {
+            world.apply(action)?;
+        }
+        world.finish()?;
+    }
+
+    #[test]
+    fn many_prefix_watches_that_fall_behind_see_each_event_once_in_order(
+        actions in crowded_actions(),
+        events in 1..30_usize,
+        rows in 1..30_usize,
     ) {
         let mut world = World::new(events, rows);
         for action in &actions {

@@ -4,6 +4,7 @@
 extern crate portable_test;
 
 mod answers;
+mod growth;
 mod limits;
 mod runner;
 mod scripts;
