@@ -1,12 +1,16 @@
 //! Checks whether a user may make a request.
 
-use api::auth::{PermissionType, ROOT, User};
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
+
+use api::auth::{PermissionType, ROOT};
 use api::kv::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 use api::maintenance::AlarmAction;
-use api::session::Request;
+use api::session::{Request, Response};
 use api::{Bytes, Error, Message, Result};
 use mvcc::{Budget, KeyRange, LeaseKeysCursor, Store};
 
+use super::grants::Grants;
 use super::users::{Users, has_role};
 
 /// The authenticated user of a request, as resolved by the member that received the request.
@@ -32,7 +36,38 @@ impl AuthInfo {
 
 use PermissionType::{Read, Write};
 
-impl Users {
+/// Users and roles, with the index by which their permissions are checked.
+pub(crate) struct Access {
+    users: Users,
+    /// The first check after a change builds the index, so a series of changes builds it once.
+    grants: OnceLock<Arc<Grants>>,
+}
+
+impl From<Users> for Access {
+    fn from(users: Users) -> Self {
+        Self { users, grants: OnceLock::new() }
+    }
+}
+
+impl Deref for Access {
+    type Target = Users;
+
+    fn deref(&self) -> &Users {
+        &self.users
+    }
+}
+
+impl Access {
+    /// See [`Users::apply`].
+    pub(crate) fn apply(&mut self, request: &Request) -> Option<Result<Response>> {
+        let revision = self.revision();
+        let result = self.users.apply(request);
+        if self.revision() != revision {
+            self.grants.take();
+        }
+        result
+    }
+
     fn must_check(&self, auth: &AuthInfo) -> bool {
         self.is_enabled() && !auth.member
     }
@@ -133,21 +168,15 @@ impl Users {
             return Err(Error::AuthOldRevision);
         }
         let user = self.user(&auth.user).ok_or(Error::PermissionDenied)?;
-        match has_role(user, ROOT)
-            || covers(self.granted(user, access), &KeyRange::new(key, range_end))
-        {
+        match has_role(user, ROOT) {
             true => Ok(()),
-            false => Err(Error::PermissionDenied),
+            false => self.granted(auth, access).check(&KeyRange::new(key, range_end)),
         }
     }
 
-    /// The key ranges that a user may read or write.
-    fn granted(&self, user: &User, access: PermissionType) -> impl Iterator<Item = KeyRange> {
-        let roles = user.roles.iter().filter_map(|role| self.role(role));
-        let grants = move |allowed| allowed == access || allowed == PermissionType::ReadWrite;
-        let perms = roles.flat_map(|role| &role.key_permission);
-        let perms = perms.filter(move |perm| grants(perm.perm_type()));
-        perms.map(|perm| KeyRange::new(&perm.key, &perm.range_end))
+    fn granted(&self, auth: &AuthInfo, access: PermissionType) -> Granted {
+        let grants = self.grants.get_or_init(|| Arc::new(self.index_grants())).clone();
+        Granted { grants, user: self.user_index(&auth.user).ok(), access }
     }
 
     /// Returns a check of the keys that are attached to the request's leases, or `None` if no check
@@ -175,8 +204,7 @@ impl Users {
         if leases.is_empty() || user.is_some_and(|user| has_role(user, ROOT)) {
             return None;
         }
-        let allowed = user.into_iter().flat_map(|user| self.granted(user, access)).collect();
-        Some(LeaseKeys { leases, keys: None, allowed })
+        Some(LeaseKeys { leases, keys: None, allowed: self.granted(auth, access) })
     }
 }
 
@@ -190,36 +218,21 @@ fn leases_of(txn: &TxnRequest) -> Vec<i64> {
     .collect()
 }
 
-/// Whether the union of the `allowed` ranges contains all keys of `wanted`.
-fn covers(mut allowed: impl Iterator<Item = KeyRange>, wanted: &KeyRange) -> bool {
-    if let KeyRange::Key(key) = wanted {
-        return allowed.any(|range| range.contains(key));
-    }
-    let mut allowed: Vec<(Bytes, Option<Bytes>)> = allowed.map(bounds).collect();
-    api::sort::by(&mut allowed, Ord::cmp);
-    let (mut next, end) = bounds(wanted.clone());
-    for (from, to) in allowed {
-        if from > next {
-            return false;
-        }
-        match (to, &end) {
-            (None, _) => return true,
-            (Some(to), Some(end)) if to >= *end => return true,
-            (Some(to), _) => next = next.max(to),
-        }
-    }
-    false
+/// The keys that one user may read, or may write.
+#[derive(Debug)]
+struct Granted {
+    grants: Arc<Grants>,
+    /// The user's position in the list of users; `None` if there is no such user.
+    user: Option<usize>,
+    access: PermissionType,
 }
 
-/// The inclusive start of a range, and its exclusive end, if it has one.
-fn bounds(range: KeyRange) -> (Bytes, Option<Bytes>) {
-    match range {
-        KeyRange::Key(key) => {
-            let after = [&key[..], &[0]].concat();
-            (key, Some(after.into()))
+impl Granted {
+    fn check(&self, wanted: &KeyRange) -> Result<()> {
+        match self.user.is_some_and(|user| self.grants.cover(user, self.access, wanted)) {
+            true => Ok(()),
+            false => Err(Error::PermissionDenied),
         }
-        KeyRange::Range(from, to) => (from, Some(to)),
-        KeyRange::From(from) => (from, None),
     }
 }
 
@@ -229,7 +242,7 @@ pub(crate) struct LeaseKeys {
     leases: Vec<i64>,
     /// The cursor over the keys of the last lease in `leases`.
     keys: Option<LeaseKeysCursor>,
-    allowed: Vec<KeyRange>,
+    allowed: Granted,
 }
 
 impl LeaseKeys {
@@ -238,52 +251,12 @@ impl LeaseKeys {
         while let Some(&lease) = self.leases.last() {
             let cursor = self.keys.get_or_insert_with(|| LeaseKeysCursor::new(lease));
             let Some(keys) = cursor.step(store, budget)? else { return Ok(false) };
-            let allowed = |key: &Bytes| self.allowed.iter().any(|range| range.contains(key));
-            if !keys.iter().all(allowed) {
-                return Err(Error::PermissionDenied);
+            for key in keys {
+                self.allowed.check(&KeyRange::Key(key))?;
             }
             self.keys = None;
             self.leases.pop();
         }
         Ok(true)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn range(text: &str) -> KeyRange {
-        let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
-        match text.split_once("..") {
-            None => KeyRange::Key(bytes(text)),
-            Some((from, "")) => KeyRange::From(bytes(from)),
-            Some((from, to)) => KeyRange::Range(bytes(from), bytes(to)),
-        }
-    }
-
-    #[test]
-    fn several_permissions_may_cover_a_range_together() {
-        for (allowed, wanted, covered) in [
-            ("a", "a", true),
-            ("a", "b", false),
-            ("a..c", "b", true),
-            ("a..c", "c", false),
-            ("a..c", "a..c", true),
-            ("a..c", "a..d", false),
-            ("a..c", "a..", false),
-            ("a..", "b..", true),
-            ("b..", "a..", false),
-            ("a..c c..e", "b..d", true),
-            ("c..e a..c", "a..e", true),
-            ("a..c d..e", "a..e", false),
-            ("a..e b..c d..", "a..", true),
-            ("a a\0..c", "a..c", true),
-            ("", "a", false),
-            ("", "a..b", false),
-        ] {
-            let allowed = allowed.split_whitespace().map(range);
-            assert_eq!(covers(allowed, &range(wanted)), covered, "{wanted}");
-        }
     }
 }

@@ -14,13 +14,14 @@
 //! store nothing for them.
 
 mod access;
+mod grants;
 mod passwords;
 #[cfg(test)]
 mod tests;
 mod tokens;
 mod users;
 
-pub(crate) use access::{AuthInfo, LeaseKeys};
+pub(crate) use access::{Access, AuthInfo, LeaseKeys};
 pub use passwords::Hashing;
 pub(crate) use passwords::{PasswordRequest, Passwords, has_password};
 pub use tokens::SignedTokens;

@@ -1,9 +1,9 @@
 //! Tests of permission checks, including one for each published auth vulnerability of etcd.
 
 use api::auth::{
-    AuthEnableRequest, AuthRoleAddRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest,
-    AuthStatusRequest, AuthUserAddRequest, AuthUserGetRequest, AuthUserGrantRoleRequest,
-    AuthUserListRequest, Permission, PermissionType, ROOT,
+    AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest,
+    AuthRoleGrantPermissionRequest, AuthStatusRequest, AuthUserAddRequest, AuthUserGetRequest,
+    AuthUserGrantRoleRequest, AuthUserListRequest, Permission, PermissionType, ROOT,
 };
 use api::cluster::MemberListRequest;
 use api::kv::{
@@ -21,11 +21,11 @@ use api::session::{RangePartRequest, Request};
 use api::{Bytes, Error, Message, limits};
 use mvcc::{Budget, Store};
 
-use super::{AuthInfo, Users};
+use super::{Access, AuthInfo, Users};
 
 /// The users `root` and `ann`. `ann` may read and write the keys from a to c, read r, and write w.
-fn users() -> Users {
-    let mut users = Users::default();
+fn users() -> Access {
+    let mut users = Access::from(Users::default());
     let mut apply = |request: Request| {
         users.apply(&request).expect("an auth request").expect("apply the request");
     };
@@ -194,6 +194,25 @@ fn a_user_authenticated_at_an_old_revision_is_refused() {
     users.apply(&role.into()).expect("an auth request").expect("add the role");
     assert_eq!(users.check(&auth, &put("a").into()), Err(Error::AuthOldRevision));
     assert_eq!(users.check(&ann(&users), &put("a").into()), Ok(()));
+}
+
+#[test]
+fn a_check_sees_each_change_of_permissions() {
+    let mut users = users();
+    let may_put = |users: &Access| users.check(&ann(users), &put("x").into()).is_ok();
+    let perm_type = PermissionType::Write.into();
+    let perm = Some(Permission { perm_type, key: "x".into(), ..Permission::default() });
+    assert!(!may_put(&users));
+    for (change, is_allowed) in [
+        (AuthRoleGrantPermissionRequest { name: "team".into(), perm }.into(), true),
+        // These two move ann and her role in their lists.
+        (AuthUserAddRequest { name: "abe".into(), ..<_>::default() }.into(), true),
+        (AuthRoleAddRequest { name: "another".into() }.into(), true),
+        (AuthRoleDeleteRequest { role: "team".into() }.into(), false),
+    ] {
+        users.apply(&change).expect("an auth request").expect("apply the change");
+        assert_eq!(may_put(&users), is_allowed, "{change:?}");
+    }
 }
 
 #[test]

@@ -14,6 +14,8 @@ use api::session::{Request, Response};
 use api::{Bytes, Error, Message, Result, limits};
 use mvcc::KeyRange;
 
+use super::grants::Grants;
+
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Users {
     #[prost(bool, tag = "1")]
@@ -74,11 +76,16 @@ impl Users {
         self.change_count + 1
     }
 
+    /// Builds the index of the current permissions.
+    pub(super) fn index_grants(&self) -> Grants {
+        Grants::new(&self.users, &self.roles)
+    }
+
     pub(crate) fn user(&self, name: &str) -> Option<&User> {
         self.user_index(name).ok().map(|index| &self.users[index])
     }
 
-    fn user_index(&self, name: &str) -> Result<usize, usize> {
+    pub(super) fn user_index(&self, name: &str) -> Result<usize, usize> {
         self.users.binary_search_by(|user| user.name.as_str().cmp(name))
     }
 
@@ -87,7 +94,7 @@ impl Users {
         Ok(&mut self.users[index])
     }
 
-    pub(super) fn role(&self, name: &str) -> Option<&Role> {
+    fn role(&self, name: &str) -> Option<&Role> {
         self.role_index(name).ok().map(|index| &self.roles[index])
     }
 

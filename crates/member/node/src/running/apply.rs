@@ -301,7 +301,7 @@ impl Applier<'_> {
             *self.leases = Leases::default();
         }
         if let Some(auth) = part.auth {
-            self.state.users = Users::restored(auth);
+            self.state.users = Users::restored(auth).into();
             self.tokens.clear();
         }
         let header = ResponseHeader { revision: self.state.store.revision(), ..<_>::default() };

@@ -175,7 +175,7 @@ impl Jobs<'_> {
         let term = self.raft.term_of(self.state.applied)?;
         let applied = LogPosition { index: self.state.applied, term };
         let (alarms, level) = (self.state.alarms.clone(), self.state.level);
-        let users = Some(&self.state.users).filter(|users| !users.is_untouched()).cloned();
+        let users = Some(&*self.state.users).filter(|users| !users.is_untouched()).cloned();
         // Save the members only once they differ from the initial ones.
         let initial = self.local.members_in(AppliedState::default());
         let members = Some(&self.state.members).filter(|members| **members != initial).cloned();

@@ -4,7 +4,7 @@ use api::identity::ClusterId;
 use mvcc::Store;
 use mvcc::base::SharedBase;
 
-use crate::auth::Users;
+use crate::auth::Access;
 use crate::config::StartError;
 use crate::maintenance::schedule::Schedule;
 use crate::peers::identity::Identity;
@@ -17,7 +17,7 @@ use crate::state::membership::{Members, Rules};
 pub(crate) struct Replicated {
     pub(crate) store: Store,
     pub(crate) alarms: Alarms,
-    pub(crate) users: Users,
+    pub(crate) users: Access,
     /// Empty until the cluster has formed.
     pub(crate) members: Members,
     pub(crate) followed: Followed,
@@ -42,6 +42,7 @@ impl Replicated {
         let store = base.map_or_else(Store::new, Store::with_base);
         let (schedule, origin) = (Schedule::of(&saved, &store), saved.origin);
         let (alarms, users, members) = saved.into_parts();
+        let users = Access::from(users);
         Ok(Self { store, alarms, users, members, followed, schedule, level, origin, applied })
     }
 
