@@ -158,6 +158,11 @@ impl<'c, H: Host> recipes::Member for &'c Client<'c, H> {
         watches
     }
 
+    /// A command has only one waiter.
+    fn waiters(&self) -> recipes::Waiters<Watches<'c, H>> {
+        recipes::Waiters::default()
+    }
+
     /// The key of a waiter is deleted when its session is closed.
     fn withdraw(&self, _: Request, _: bool) {}
 }

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Wake};
 
 use api::session::{
     Answer, Call, Cancel, ClientMessage, Credentials, End, Hold, Request, Response, ServerMessage,
@@ -13,6 +13,7 @@ use api::session::{
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Error, Result};
 use litemap::LiteMap;
+use recipes::Waiters;
 
 /// The session number that all calls share. Each watch gets a higher number.
 const CALL_SESSION: u64 = crate::RECIPE_SESSIONS;
@@ -31,6 +32,8 @@ struct State {
     watches: LiteMap<u64, Waiting<VecDeque<Result<WatchResponse>>>>,
     /// The recipes that have received an answer, and need to be polled.
     woken: Vec<u64>,
+    /// The recipe that is being polled.
+    polled: u64,
     /// The answers that the recipe being polled has produced for its caller.
     answers: Vec<Result<Vec<u8>>>,
 }
@@ -100,6 +103,12 @@ impl LocalClient {
         self.state().woken.pop()
     }
 
+    /// Notes which recipe is polled next. Returns its waker.
+    pub(crate) fn begin_poll(&self, recipe: u64) -> std::task::Waker {
+        self.state().polled = recipe;
+        Arc::new(RecipeWaker { client: self.clone(), recipe }).into()
+    }
+
     /// Takes the answers that the recipe just polled has produced for its caller.
     pub(crate) fn take_answers(&self) -> Vec<Result<Vec<u8>>> {
         std::mem::take(&mut self.state().answers)
@@ -111,10 +120,23 @@ impl LocalClient {
     }
 }
 
+/// Lets one waiter of a lock wake another.
+struct RecipeWaker {
+    client: LocalClient,
+    recipe: u64,
+}
+
+impl Wake for RecipeWaker {
+    fn wake(self: Arc<Self>) {
+        self.client.state().woken.push(self.recipe);
+    }
+}
+
 /// The client of one recipe. It sends requests with the credentials of the recipe's caller.
 #[derive(Clone)]
 pub(crate) struct RecipeClient {
     pub(crate) client: LocalClient,
+    pub(crate) waiters: Waiters<WatchEvents>,
     pub(crate) recipe: u64,
     pub(crate) credentials: Option<Credentials>,
 }
@@ -154,6 +176,10 @@ impl recipes::Member for RecipeClient {
         state.messages.push((session, ClientMessage::Watch(call)));
         state.watches.insert(session, Waiting { recipe: self.recipe, answer: VecDeque::new() });
         WatchEvents { client: self.client.clone(), session }
+    }
+
+    fn waiters(&self) -> Waiters<WatchEvents> {
+        self.waiters.clone()
     }
 
     fn withdraw(&self, deletion: Request, is_allowed: bool) {
@@ -212,9 +238,14 @@ pub(crate) struct WatchEvents {
 
 impl recipes::Events for WatchEvents {
     fn next(&mut self) -> impl Future<Output = Result<WatchResponse>> {
-        std::future::poll_fn(|_| match self.client.state().watches.get_mut(&self.session) {
-            Some(watch) => watch.answer.pop_front().map_or(Poll::Pending, Poll::Ready),
-            None => Poll::Ready(Err(Error::Stopped)),
+        std::future::poll_fn(|_| {
+            let state = &mut *self.client.state();
+            let Some(watch) = state.watches.get_mut(&self.session) else {
+                return Poll::Ready(Err(Error::Stopped));
+            };
+            // The watch of a lock passes from one waiter to another.
+            watch.recipe = state.polled;
+            watch.answer.pop_front().map_or(Poll::Pending, Poll::Ready)
         })
     }
 }

@@ -9,16 +9,16 @@
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::task::{Context, Waker};
+use std::task::Context;
 
 use api::session::Credentials;
 use api::{Code, Error, Message, Result};
 use litemap::LiteMap;
 use recipes::election::{self, Observer};
-use recipes::{health, lock};
+use recipes::{Waiters, health, lock};
 
 use crate::Caller;
-use crate::local_client::{LocalClient, RecipeClient};
+use crate::local_client::{LocalClient, RecipeClient, WatchEvents};
 
 /// The maximum number of running calls. Each may wait for hours, for example for a lock.
 const CALLS_MAX: usize = 10_000;
@@ -34,9 +34,17 @@ type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 #[derive(Default)]
 pub(crate) struct Recipes {
     pub(crate) client: LocalClient,
-    running: LiteMap<u64, (Caller, Task)>,
+    waiters: Waiters<WatchEvents>,
+    running: LiteMap<u64, Running>,
     last_id: u64,
     answers: Vec<(Caller, Result<Vec<u8>>)>,
+}
+
+struct Running {
+    caller: Caller,
+    task: Task,
+    /// Whether the call streams answers. Only then is its watch held for a slow caller.
+    is_streaming: bool,
 }
 
 /// A request for a recipe.
@@ -72,9 +80,11 @@ impl Recipes {
             return Err(Error::Unavailable(text));
         }
         self.last_id += 1;
-        let member =
-            RecipeClient { client: self.client.clone(), recipe: self.last_id, credentials };
-        self.running.insert(self.last_id, (caller, Box::pin(run(member, request))));
+        let (client, waiters) = (self.client.clone(), self.waiters.clone());
+        let member = RecipeClient { client, waiters, recipe: self.last_id, credentials };
+        let is_streaming = matches!(&request, RecipeRequest::Call(method, _) if method == OBSERVE);
+        let task = Box::pin(run(member, request));
+        self.running.insert(self.last_id, Running { caller, task, is_streaming });
         self.step(self.last_id);
         Ok(())
     }
@@ -83,12 +93,13 @@ impl Recipes {
     pub(crate) fn end(&mut self, session: u64, call: Option<u64>) {
         let is_target =
             |caller: &Caller| caller.0 == session && call.is_none_or(|id| id == caller.1);
-        self.running.retain(|_, (caller, _)| !is_target(caller));
+        self.running.retain(|_, running| !is_target(&running.caller));
     }
 
     /// Holds or releases the watch of the election that a session observes.
     pub(crate) fn hold(&self, session: u64, is_held: bool) {
-        for (recipe, _) in self.running.iter().filter(|(_, (caller, _))| caller.0 == session) {
+        let observes = |running: &Running| running.is_streaming && running.caller.0 == session;
+        for (recipe, _) in self.running.iter().filter(|(_, running)| observes(running)) {
             self.client.hold(*recipe, is_held);
         }
     }
@@ -102,9 +113,9 @@ impl Recipes {
     }
 
     fn step(&mut self, recipe: u64) {
-        let Some((caller, task)) = self.running.get_mut(&recipe) else { return };
-        // No waker is needed: `LocalClient` records which recipes to poll when answers arrive.
-        let is_done = task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        let Some(Running { caller, task, .. }) = self.running.get_mut(&recipe) else { return };
+        let waker = self.client.begin_poll(recipe);
+        let is_done = task.as_mut().poll(&mut Context::from_waker(&waker)).is_ready();
         self.answers.extend(self.client.take_answers().into_iter().map(|answer| (*caller, answer)));
         if is_done {
             self.running.remove(&recipe);
@@ -167,3 +178,6 @@ fn decode<M: Message + Default>(message: &[u8]) -> Result<M> {
     M::decode(message)
         .map_err(|error| Error::Invalid(format!("the request cannot be read: {error}")))
 }
+
+#[cfg(test)]
+mod tests;

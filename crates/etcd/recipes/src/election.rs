@@ -87,7 +87,7 @@ impl<M: Member> Observer<M> {
         let name = request.name;
         let queue = Queue::new(&member, &name);
         let RangeResponse { header, kvs: candidates, .. } = queue.oldest(0).await?;
-        let (events, answers) = (queue.events(header.revision), VecDeque::new());
+        let (events, answers) = (queue.events(header.revision, false), VecDeque::new());
         let mut observer = Self { member, name, events, candidates, reported: (0, 0), answers };
         observer.report(header);
         Ok(observer)
@@ -105,7 +105,7 @@ impl<M: Member> Observer<M> {
             let Some(response) = queue::next_changes(&mut self.events).await? else {
                 let queue = Queue::new(&self.member, &self.name);
                 let RangeResponse { header, kvs, .. } = queue.oldest(0).await?;
-                (self.candidates, self.events) = (kvs, queue.events(header.revision));
+                (self.candidates, self.events) = (kvs, queue.events(header.revision, false));
                 self.report(header);
                 continue;
             };
@@ -117,7 +117,9 @@ impl<M: Member> Observer<M> {
     }
 
     fn apply(&mut self, event: &Event) {
-        match (event.kind(), self.candidates.iter().position(|kv| kv.key == event.kv.key)) {
+        let is_new = event.kv.version == 1;
+        let find = || self.candidates.iter().position(|kv| kv.key == event.kv.key);
+        match (event.kind(), if is_new { None } else { find() }) {
             (EventType::Put, Some(index)) => self.candidates[index] = event.kv.clone(),
             (EventType::Put, None) => self.candidates.push(event.kv.clone()),
             (EventType::Delete, Some(index)) => drop(self.candidates.remove(index)),

@@ -9,10 +9,13 @@ pub mod election;
 pub mod health;
 pub mod lock;
 mod queue;
+mod waiters;
 
 use api::session::{Request, Response};
 use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Code, Error, Result};
+
+pub use waiters::Waiters;
 
 /// A member or a whole cluster, with the permissions of one caller.
 pub trait Member {
@@ -25,6 +28,10 @@ pub trait Member {
     /// Watches a range of keys.
     fn watch(&self, create: WatchCreateRequest) -> Self::Events;
 
+    /// The waiters with which this caller shares watches. Their watches must reach the same
+    /// cluster, and end for the same reasons.
+    fn waiters(&self) -> Waiters<Self::Events>;
+
     /// Sends the request that deletes the key of a waiter, without waiting for its answer. With
     /// `is_allowed`, the caller has written that key: the host may then use its own permissions,
     /// because the caller's token may have ended since.
@@ -33,7 +40,7 @@ pub trait Member {
 
 /// The events of a watch. Dropping this ends the watch.
 pub trait Events {
-    /// The next response of the watch. An error ends the watch.
+    /// The next response of the watch. An error ends the watch. Cancel safe.
     fn next(&mut self) -> impl Future<Output = Result<WatchResponse>>;
 }
 

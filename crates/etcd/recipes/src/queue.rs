@@ -9,17 +9,18 @@
 //! Each key is attached to the lease whose id is in its name, and is deleted with that lease. A
 //! caller that reconnects with the same lease therefore keeps its position.
 //!
-//! The queue is read once, and then followed with one watch. So a wait may last longer than the
-//! caller's token, which is checked only when a watch is created.
+//! The queue is read once, and then followed with one watch for all [waiters](crate::waiters). So a
+//! wait may last longer than the caller's token, which is checked only when the wait begins.
 
 use api::kv::{
     Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, PutResponse, RangeRequest,
     RangeResponse, RequestOp, ResponseHeader, SortOrder, SortTarget, TargetUnion, TxnRequest,
 };
 use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
-use api::watch::{EventType, WatchCreateRequest, WatchResponse};
+use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Result, prefix_end};
 
+use crate::waiters::Outcome;
 use crate::{Events, Member, call_typed, to_service_error, unknown};
 
 /// The TTL of the lease if the caller has none, in seconds. This lease is not renewed.
@@ -39,6 +40,12 @@ pub(crate) struct QueuedKey {
     pub(crate) lease: i64,
     /// The revision at which the key was created.
     pub(crate) created: i64,
+}
+
+impl QueuedKey {
+    fn is(&self, kv: &KeyValue) -> bool {
+        kv.key == self.key && kv.create_revision == self.created
+    }
 }
 
 /// A drop guard that deletes a caller's key if its wait is cancelled or fails.
@@ -98,34 +105,23 @@ impl<'a, M: Member> Queue<'a, M> {
     /// Waits until all keys that are older than `queued` are deleted. Fails as soon as its own is.
     async fn wait(&self, queued: &QueuedKey) -> Result<ResponseHeader> {
         loop {
-            let read =
-                RangeRequest { max_create_revision: queued.created, keys_only: true, ..self.all() };
-            // The keys are sorted by name. The version of each is set to 0 once it is deleted.
-            let RangeResponse { mut header, mut kvs, .. } =
+            // This read finds a free lock, and shows that the caller may read the whole queue.
+            let read = RangeRequest { limit: 1, keys_only: true, ..self.all() };
+            let RangeResponse { header, kvs, more, .. } =
                 call_typed(self.member, read.into()).await?;
-            if !kvs.iter().any(|kv| kv.key == queued.key) {
-                return Err(unknown(EXPIRED));
+            if !more {
+                let is_queued = kvs.iter().any(|kv| queued.is(kv));
+                return if is_queued { Ok(header) } else { Err(unknown(EXPIRED)) };
             }
-            // A transaction may have created others at the same revision. They are not older.
-            kvs.retain(|kv| kv.create_revision < queued.created);
-            let mut older = kvs.len();
-            if older == 0 {
-                return Ok(header);
-            }
-            let mut events = self.events(header.revision);
-            while let Some(response) = next_changes(&mut events).await? {
-                header = response.header;
-                for event in response.events.iter().filter(|e| e.kind() == EventType::Delete) {
-                    if event.kv.key == queued.key {
-                        return Err(unknown(EXPIRED));
-                    }
-                    if let Ok(index) = kvs.binary_search_by(|kv| kv.key.cmp(&event.kv.key)) {
-                        older -= usize::from(std::mem::take(&mut kvs[index].version) != 0);
-                    }
-                }
-                if older == 0 {
+            let waiter = self.member.waiters().join(&self.prefix, queued.created);
+            // A replica that has loaded an older history may be before the key's revision.
+            match waiter.wait(self, queued, queued.created.min(header.revision)).await? {
+                Outcome::First(first) => {
+                    let header = if first.revision > header.revision { first } else { header };
                     return self.confirm(queued).await.map(|()| header);
                 }
+                Outcome::Gone => return Err(unknown(EXPIRED)),
+                Outcome::Unknown => {}
             }
         }
     }
@@ -134,9 +130,8 @@ impl<'a, M: Member> Queue<'a, M> {
     /// caller's token has ended, the watch has to do.
     async fn confirm(&self, queued: &QueuedKey) -> Result<()> {
         let read = RangeRequest { key: queued.key.clone(), ..RangeRequest::default() };
-        let is_ours = |kv: &KeyValue| kv.create_revision == queued.created;
         match self.member.call(read.into()).await.map(RangeResponse::try_from) {
-            Ok(Ok(read)) if read.kvs.iter().any(is_ours) => Ok(()),
+            Ok(Ok(read)) if read.kvs.iter().any(|kv| queued.is(kv)) => Ok(()),
             Ok(_) => Err(unknown(EXPIRED)),
             Err(error) if api::Error::OF_LOGINS.contains(&error) => Ok(()),
             Err(error) => Err(to_service_error(error)),
@@ -145,16 +140,24 @@ impl<'a, M: Member> Queue<'a, M> {
 
     /// The oldest keys, the oldest first; with a limit of 0 all of them.
     pub(crate) async fn oldest(&self, limit: i64) -> Result<RangeResponse> {
+        self.by_age(RangeRequest { limit, ..self.all() }).await
+    }
+
+    /// All keys without their values, the oldest first.
+    pub(crate) async fn keys_by_age(&self) -> Result<RangeResponse> {
+        self.by_age(RangeRequest { keys_only: true, ..self.all() }).await
+    }
+
+    async fn by_age(&self, read: RangeRequest) -> Result<RangeResponse> {
         let (sort_order, sort_target) = (SortOrder::Ascend.into(), SortTarget::Create.into());
-        let read = RangeRequest { limit, sort_order, sort_target, ..self.all() };
-        call_typed(self.member, read.into()).await
+        call_typed(self.member, RangeRequest { sort_order, sort_target, ..read }.into()).await
     }
 
     /// Watches all keys after this revision.
-    pub(crate) fn events(&self, revision: i64) -> M::Events {
+    pub(crate) fn events(&self, revision: i64, prev_kv: bool) -> M::Events {
         let RangeRequest { key, range_end, .. } = self.all();
-        let start_revision = revision + 1;
-        self.member.watch(WatchCreateRequest { key, range_end, start_revision, ..<_>::default() })
+        let create = WatchCreateRequest { key, range_end, prev_kv, ..<_>::default() };
+        self.member.watch(WatchCreateRequest { start_revision: revision + 1, ..create })
     }
 
     fn all(&self) -> RangeRequest {

@@ -17,6 +17,7 @@ use api::limits::WATCH_QUEUE_BYTES;
 use api::session::{Call, Credentials, Request, Response, WatchCall};
 use api::watch::{WatchRequest, WatchResponse};
 use api::{Error, Result};
+use recipes::Waiters;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::transport::queue::{Fill, SharedUsage};
@@ -55,6 +56,8 @@ pub(crate) struct TaskHandle {
     sender: mpsc::UnboundedSender<TaskRequest>,
     last_id: Arc<AtomicU64>,
     learner: Arc<AtomicBool>,
+    /// The waiters for locks that require no leader, and those that do.
+    waiters: Arc<[Waiters<Stream>; 2]>,
 }
 
 /// Cancels the call if its future is dropped.
@@ -84,7 +87,8 @@ impl TaskHandle {
     /// A handle to a task, and the requests that the task receives.
     pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<TaskRequest>) {
         let (sender, receiver) = mpsc::unbounded_channel();
-        (Self { sender, last_id: <_>::default(), learner: <_>::default() }, receiver)
+        let (last_id, learner, waiters) = <_>::default();
+        (Self { sender, last_id, learner, waiters }, receiver)
     }
 
     /// Whether the task's member is a learner, which refuses most requests.
@@ -94,6 +98,11 @@ impl TaskHandle {
 
     pub(crate) fn set_learner(&self, is_learner: bool) {
         self.learner.store(is_learner, Ordering::Relaxed);
+    }
+
+    /// The waiters for locks and elections that can share watches with these options.
+    pub(crate) fn waiters(&self, options: &CallOptions) -> Waiters<Stream> {
+        self.waiters[usize::from(options.requires_leader)].clone()
     }
 
     fn next_id(&self) -> u64 {

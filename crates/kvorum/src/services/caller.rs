@@ -39,6 +39,10 @@ impl recipes::Member for Caller {
         stream
     }
 
+    fn waiters(&self) -> recipes::Waiters<Stream> {
+        self.task.waiters(&self.options)
+    }
+
     fn withdraw(&self, deletion: Request, is_allowed: bool) {
         let Self { task, options } = self.clone();
         let mut options = CallOptions { requires_leader: false, ..options };

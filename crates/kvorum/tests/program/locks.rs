@@ -130,6 +130,32 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
     assert_eq!(error.message(), "election: not leader");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_waiters_of_a_lock_share_one_watch_and_take_turns() {
+    const WAITERS: usize = 50;
+    let server = server::start_one().await;
+    let lock = || LockRequest { name: "l".into(), lease: 0 };
+    let mut key = locks(server.channel()).lock(lock()).await.expect("lock").into_inner().key;
+    let (mut waiters, puts) = (Vec::new(), async || server.metric("etcd_mvcc_put_total").await);
+    for queued in 2..WAITERS as u64 + 2 {
+        let mut client = locks(server.channel());
+        waiters.push(tokio::spawn(async move { client.lock(lock()).await }));
+        eventually("the waiter's key is put", async || puts().await == queued).await;
+    }
+    // The first waiter follows the watch for all, so another has to take over.
+    waiters.remove(0).abort();
+    for waiter in waiters {
+        assert!(!waiter.is_finished(), "two callers have the lock");
+        locks(server.channel()).unlock(UnlockRequest { key }).await.expect("unlock");
+        let held = timeout(WAIT, waiter).await.expect("no timeout").expect("no panic");
+        key = held.expect("lock").into_inner().key;
+    }
+    let metric = async |name| server.metric(&format!("etcd_debugging_mvcc_{name}_total")).await;
+    eventually("the watch has ended", async || metric("watcher").await == 0).await;
+    let events = metric("events").await as usize;
+    assert!((WAITERS..=3 * WAITERS).contains(&events), "{events} events");
+}
+
 /// Renewals that waited for each other would need one message of the follower each.
 #[tokio::test(flavor = "multi_thread")]
 async fn renewals_are_batched_and_answered_in_order() {
