@@ -133,6 +133,18 @@ fn the_comparison_prints_the_chosen_rows_and_removes_its_data() {
 }
 
 #[test]
+#[ignore = "needs the real etcd: cargo xtask test"]
+fn the_comparison_has_rows_for_many_watches_and_waiters() {
+    let chosen = "--rows=watched-deletion,resume,handovers";
+    let expected = [
+        "delete 200 keys under 20 watches",
+        "50 watches resume 500 changes back",
+        "a lock passes through 20 waiters",
+    ];
+    assert_eq!(rows_of(&["compare", &etcd_flag(), "--scale=0.01", chosen]), expected);
+}
+
+#[test]
 fn the_large_run_takes_all_steps_and_removes_its_data() {
     let rows = rows_of(&["large", "--mib=2"]);
     let steps = ["fill", "start", "`snapshot save`", "restore", "follow", "replace"];

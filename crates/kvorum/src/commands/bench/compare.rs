@@ -10,6 +10,7 @@ use etcd_grpc::etcdserverpb as pb;
 use pb::maintenance_client::MaintenanceClient;
 
 use crate::commands::bench::control_plane::{self, ControlPlaneArgs};
+use crate::commands::bench::crowds::Crowd;
 use crate::commands::bench::report::Outcome;
 use crate::commands::bench::resources::{VALUE_BYTES, check_count, fill};
 use crate::commands::bench::server::Server;
@@ -53,6 +54,12 @@ enum Row {
     Range,
     /// The store's file after a defragmentation
     Defrag,
+    /// A deletion of 20,000 keys under 2,000 watches
+    WatchedDeletion,
+    /// 5,000 watches that resume 50,000 changes back
+    Resume,
+    /// A lock that passes through 2,000 waiters
+    Handovers,
     /// A page of 500 keys, and the number of keys, in a store of 600,000
     Page,
     /// Puts and transactions in that store
@@ -112,6 +119,15 @@ impl Comparison<'_> {
         if self.wants(&[Row::Defrag]) {
             self.defragment().await?;
         }
+        for (row, crowd) in [
+            (Row::WatchedDeletion, Crowd::Deletion(self.scaled(2000))),
+            (Row::Resume, Crowd::Resumption(self.scaled(5000))),
+            (Row::Handovers, Crowd::Handovers(self.scaled(2000))),
+        ] {
+            if self.wants(&[row]) {
+                self.crowd(crowd).await?;
+            }
+        }
         if self.wants(&[Row::Page, Row::Writes, Row::Restart, Row::Save, Row::Restore]) {
             self.large_store().await?;
         }
@@ -169,6 +185,18 @@ impl Comparison<'_> {
             *mib = client.status(pb::StatusRequest {}).await?.into_inner().db_size as f64 / MIB;
         }
         self.lines.push(Line { work, unit: Unit::Mib, result, ..Line::default() });
+        Ok(())
+    }
+
+    /// Adds a line with the time and the CPU time of the whole work.
+    async fn crowd(&mut self, crowd: Crowd) -> Result<()> {
+        let clusters = self.start(1, 0).await?;
+        let work = self.announce(crowd.name());
+        let costs = [crowd.run(&clusters[0][0]).await?, crowd.run(&clusters[1][0]).await?];
+        let result = costs.each_ref().map(|cost| cost.time.as_secs_f64() * 1e3);
+        let cpu_us = Some(costs.map(|cost| cost.cpu.as_secs_f64() * 1e6));
+        let (unit, peak_mib) = (Unit::Milliseconds, Some(peak_mib(&clusters)));
+        self.lines.push(Line { work, unit, result, p99_ms: None, cpu_us, peak_mib });
         Ok(())
     }
 

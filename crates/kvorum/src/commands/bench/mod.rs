@@ -6,6 +6,7 @@
 mod ceiling;
 mod compare;
 mod control_plane;
+mod crowds;
 mod kubernetes;
 mod large;
 mod process;
