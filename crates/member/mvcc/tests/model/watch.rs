@@ -97,10 +97,15 @@ fn crowded_actions() -> impl Strategy<Value = Vec<Action>> {
     let delete = range().prop_map(|(range_end, key)| {
         vec![Action::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })]
     });
+    let purge = (0..30_i64).prop_map(|distance| {
+        let jobs = [BaseOp::Freeze, BaseOp::Flush(usize::MAX), BaseOp::Purge(usize::MAX)];
+        [Action::Compact(distance)].into_iter().chain(jobs.map(Action::BaseOp)).collect()
+    });
     let burst = prop_oneof![
         3 => prop::collection::vec(put.prop_map(Action::Put), 1..20),
         2 => prop::collection::vec(watch, 1..10),
         1 => delete,
+        1 => purge,
         4 => prop::collection::vec(Just(Action::Step), 1..12),
         5 => prop::collection::vec(action(), 1..4),
     ];
