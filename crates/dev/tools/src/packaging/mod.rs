@@ -21,6 +21,7 @@ pub(crate) mod imports;
 pub(crate) mod link;
 pub(crate) mod manual;
 pub(crate) mod package;
+mod shrink;
 pub(crate) mod site;
 mod size;
 pub(crate) mod wheel;

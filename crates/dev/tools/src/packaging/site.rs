@@ -26,7 +26,7 @@ use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest as _, Sha256};
 
 use super::size::{self, Sizes};
-use super::{bindgen, generated, link, manual};
+use super::{bindgen, generated, link, manual, shrink};
 
 /// The files of a site by their path in it.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -75,6 +75,7 @@ pub(crate) fn build(kind: Kind, dir: &Path, id: Option<&str>) -> Result<Files> {
 pub(crate) fn assemble(modules: &Files, id: Option<&str>) -> Result<(Files, String)> {
     let mut files = linked(modules)?;
     collect_documents(&mut files)?;
+    shrink::first_load(&mut files);
     let build = fill(&mut files, id)?;
     Ok((files, build))
 }
