@@ -57,7 +57,9 @@ scene(
       await page.waitForFunction(() => document.querySelector('#key').value);
       await drawn();
     });
+    await page.getByRole('button', { name: 'Edit', exact: true }).click();
     await page.locator('#value').focus();
+    await drawn();
     const typing = await measure(async () => {
       for (const key of 'abcd') await page.keyboard.press(key).then(drawn);
     });

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 
 import { need } from '../lib/env.mjs';
 import { ctl } from '../lib/etcdctl.mjs';
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { peak } from './memory.mjs';
 
@@ -35,7 +36,7 @@ scene(
     await tab.leader();
     // With a prefix, the page lists none of the restored keys.
     await tab.section('Keys');
-    await tab.page.getByLabel('Prefix', { exact: true }).fill('none');
+    await filter(tab, 'prefix', 'none');
     const [before, begun] = [await peak(browser), performance.now()];
     // Playwright would send the whole file through its connection.
     const cdp = await tab.page.context().newCDPSession(tab.page);

@@ -13,7 +13,7 @@ const BACK_MS = 30_000;
 /** Has the page show no key, until it is asked for “k”. */
 export async function showNothing(tab) {
   await showPrefix(tab, 'nothing/');
-  await tab.caption(/keys that start with “nothing\/”/i);
+  await tab.caption(/keys with the prefix “nothing\/”/i);
 }
 
 /** Types a prefix of keys, also where nothing can be typed. */

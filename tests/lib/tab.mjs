@@ -3,6 +3,7 @@
 // What is looked at is looked at from here, by evaluation: a hidden page paints no frames, and
 // whatever waits for one inside of it waits for ever.
 
+import { showFields, showTree } from './keys.mjs';
 import { until } from './until.mjs';
 
 export class Tab {
@@ -129,13 +130,14 @@ export class Tab {
   async put(key, value) {
     await this.show();
     await this.section('Keys');
+    await showFields(this);
     await this.page.getByLabel('Key', { exact: true }).fill(key);
     await this.page.getByLabel('Value', { exact: true }).fill(value);
     const isInTheWay = await this.rowOf(key).count() > 0;
     await this.page.getByRole('button', { name: 'Put', exact: true }).click();
     if (!isInTheWay) return;
     await this.says('#put-error, [data-field=put-answer]', /\S/);
-    if (/exists already/.test(await this.page.textContent('#put-error'))) {
+    if (/exists already|has changed/.test(await this.page.textContent('#put-error'))) {
       await this.page.getByRole('button', { name: 'Overwrite theirs' }).click();
     }
   }
@@ -146,6 +148,7 @@ export class Tab {
     await this.section('Keys');
     const discard = (dialog) => dialog.accept();
     this.page.on('dialog', discard);
+    await showTree(this);
     await this.rowOf(key).click();
     await until(`${key} to be in the editor`, () =>
       this.page.evaluate((of) => document.querySelector('#key').value === of, key));

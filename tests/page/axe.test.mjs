@@ -27,11 +27,10 @@ scene('axe finds nothing wrong with the page, in light and in dark', async (stag
   await tab.leader();
   await tab.put('app/config', '{"a": 1}');
   await tab.row('app/config', '{"a": 1}');
-  for (const name of ['Events', 'Leases', 'Transaction', 'Delete many', 'History']) {
-    const button = tab.page.getByRole('button', { name, exact: true });
-    await button.or(tab.page.getByRole('tab', { name, exact: true })).click();
+  for (const name of ['Events', 'Leases', 'Transaction', 'Back', 'Filters', 'History']) {
+    await tab.page.getByRole('button', { name, exact: true }).click();
+    await look(tab, `the keys, after ${name}`);
   }
-  await look(tab, 'the keys');
   await hub.etcdctl.run('put', 'app/other', 'value');
   await hub.etcdctl.run('user', 'add', 'ann:secret');
   await tab.section('Cluster');

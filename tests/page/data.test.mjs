@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
@@ -78,7 +79,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await choose(copy, file);
   await copy.says('[data-deed=import] [role=status]', new RegExp(`${count + 1} keys imported`));
   await copy.section('Keys');
-  await copy.page.getByLabel('Prefix', { exact: true }).fill('many/00042');
+  await filter(copy, 'prefix', 'many/00042');
   await copy.row('many/00042', 'value 42');
   assert.equal(await hub.etcdctl.value('many/00042'), 'value 42', 'the first one lives on');
 

@@ -24,12 +24,13 @@ scene('the editor writes, asks and deletes by real keys and clicks', async (stag
   await tab.edit('a');
   assert.equal(await tab.rowOf('a').getAttribute('aria-level'), '1');
   await press(tab, 'History');
-  await inSight(tab, '.versions button', 4);
+  await inSight(tab, '[data-version]', 4);
+  await press(tab, 'Value');
 
   // Enter submits no form that writes.
   await page.fill('#value', '{');
   for (const field of ['#value', '#key']) await page.press(field, 'Enter');
-  await page.getByRole('tab', { name: 'Transaction' }).click();
+  await page.getByRole('button', { name: 'Transaction', exact: true }).click();
   await page.getByLabel('If: key').fill('none');
   await page.getByLabel('Then: key').fill('a');
   await page.keyboard.press('Enter');
@@ -40,18 +41,20 @@ scene('the editor writes, asks and deletes by real keys and clicks', async (stag
   assert.equal(await page.locator('.same').getByRole('button', { name: /^Run/ }).count(), 0);
 
   await etcdctl.run('put', 'a', 'theirs');
-  await press(tab, 'Overwrite theirs');
-  await tab.says('[data-field=put-answer]', /answered/);
+  await tab.says('[data-field=newer]', /newer version/);
+  for (const name of ['Compare', 'Overwrite theirs']) await press(tab, name);
+  await tab.says('[data-field=put-answer]', /saved/);
   await shoot(tab, 'editor');
   await page.fill('#value', '6');
   // The driver of Firefox sends a double click as two single ones.
   await (IN_FIREFOX ? press(tab, 'Put') : button(tab, 'Put').dblclick());
-  await tab.says('[data-field=put-answer]', /answered/);
+  await tab.says('[data-field=put-answer]', /saved/);
   await tab.says('[data-field=facts]', /Version\s*7/);
 
   // The page ignores the second click of a double click.
   await button(tab, 'Delete').dispatchEvent('click', { detail: 2 });
-  for (const name of [/^r2/, 'Restore this version']) await press(tab, name);
+  for (const name of ['History', /^Revision 2/, 'Restore revision 2', 'Value'])
+    await press(tab, name);
   await holds('1');
   await tab.says('[data-field=facts]', /Version\s*8/);
   await press(tab, 'Delete');
@@ -117,11 +120,12 @@ scene(
     const proxy = await proxyOf(stage, server);
     const tab = await (await stage.browser(proxy)).open('/etcd1/#/keys');
     await tab.edit('a');
-    await tab.page.getByLabel('Values, too').check();
+    await press(tab, 'Filters');
+    await tab.page.getByLabel('Search values, too').check();
     proxy.hold();
     await tab.page.fill('#search', 'nowhere');
     await tab.says('[data-field=search]', /^Searching/);
-    assert.equal(await tab.page.locator('.empty').isVisible(), false);
+    assert.equal(await tab.page.locator('.list .empty').isVisible(), false);
     await server.etcdctl.run('put', 'a', 'unseen');
     await press(tab, 'Delete');
     proxy.release();

@@ -24,15 +24,16 @@ scene('the editor writes only when asked, and shows what was chosen', async (sta
   await inSight(tab, '.chosen .difference, [data-deed=restore]', 2);
   await shoot(tab, 'editor-history');
 
+  await press(tab, 'Value');
   await page.locator('#value').fill('half');
-  for (const field of ['#key', '#ttl', '.entry [type=checkbox]'])
+  for (const field of ['#key', '#ttl', '#escapes'])
     await page.locator(field).first().press('Enter');
   await page.locator('#value').fill('whole');
-  await page.getByLabel('TTL in seconds').fill('600');
+  await page.getByLabel('TTL').fill('600');
   await press(tab, 'Put');
-  await tab.says('#ttl-note', /keeps its lease/);
+  await tab.says('[data-field=facts]', /Expiresin \d+ min/);
   assert.match(await etcdctl.run('get', KEY, '-w', 'json'), /"version":4,.*"lease":/);
   await page.locator('#key').fill('copy');
-  await tab.says('#ttl-note', /This copy gets no lease/);
+  await tab.says('#ttl-note', /a copy, which does not expire/);
   await shoot(tab, 'editor-copy');
 });

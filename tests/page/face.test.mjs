@@ -22,7 +22,7 @@ scene('the keyboard is enough', async (stage) => {
   await tabTo(page, { id: 'key' });
   assert.ok(await focusIsSeen(page), 'the focus on Key is seen');
   await keyboard.type('typed');
-  await keyboard.press('Tab');
+  await keyboard.press('Enter');
   assert.equal((await focused(page)).id, 'value');
   await keyboard.type('by hand');
   await keyboard.press('Control+Enter');
@@ -121,6 +121,7 @@ scene('wide, narrow, light and dark', async (stage) => {
   await tab.row('key1', 'value1');
   // Whatever is in the form, it stays in its place.
   await tab.edit('large');
+  await page.getByRole('button', { name: 'Edit', exact: true }).click();
   assert.deepEqual(await overflow(page), 0, 'a large value in the form');
   await page.getByLabel('Value', { exact: true }).fill('{"host":"10.0.0.7","port":5432,"user":"kvorum"}');
   const looks = [1280, 768, 400, 320].flatMap((width) => ['light', 'dark'].map((colorScheme) =>

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -81,10 +82,10 @@ scene('stopped members: no majority, then one again', async (stage) => {
   await page.put('k', 'from the page');
   await page.putSays(/etcdserver: (no leader|request timed out)/);
   await page.section('Keys');
-  await page.page.getByLabel('Serializable').check();
+  await filter(page, 'serializable', true);
   await page.readingSays(/^$/);
   await page.row('k', 'two of three');
-  await page.page.getByLabel('Serializable').uncheck();
+  await filter(page, 'serializable', false);
 
   await page.press(next, 'Restart');
   await page.leader({ running: 2 });

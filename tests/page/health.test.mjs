@@ -118,7 +118,7 @@ scene('users, roles and permissions are managed on the page', async (stage) => {
   await logIn(tab, '<i>ann', 'secret');
   await tab.says('[data-field=logins]', /your own roles/);
   assert.equal(await tab.page.locator('.access').getByRole('button').count(), 0);
-  await tab.readingSays(/Enter a Prefix that you may read/);
+  await tab.caption(/^Keys with the prefix “team\/”/);
   await tab.page.getByRole('link', { name: 'the prefix team/' }).click();
   await tab.row('team/key', 'value');
   await tab.section('Health');

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -17,10 +18,10 @@ scene('very many keys are there at once, and scroll', async (stage) => {
   await tab.count('10,000 keys');
   // Only the rows in sight are in the page, however many there are.
   assert.ok(Object.keys(await tab.rows()).length < 60);
-  await page.getByLabel('Search').fill('C/01234');
+  await page.getByLabel('Search', { exact: true }).fill('C/01234');
   await tab.row('c/01234', 'v');
   await tab.count('1 of 10,000 keys');
-  await page.getByLabel('Search').fill('');
+  await page.getByLabel('Search', { exact: true }).fill('');
 
   // Folders open by the keyboard, and the end is a key press away.
   await page.locator('#rows').focus();
@@ -40,7 +41,7 @@ scene('very many keys are there at once, and scroll', async (stage) => {
   await page.keyboard.press('/');
   await page.keyboard.type('NEW');
   await tab.count('0 of 7501 keys');
-  await page.getByLabel('Values, too').check();
+  await page.getByLabel('Search values, too').check();
   await tab.count('1 of 7501 keys');
 });
 
@@ -67,12 +68,12 @@ scene('without a majority the page says what waits and for what', async (stage) 
 
   // Rows of the prefix before say so while another one is waited for, and are gone after that.
   await tab.section('Keys');
-  await tab.page.getByLabel('Prefix').fill('pro');
-  const waits = /^Read keys that start with “pro”: waiting for a majority \(members 2 and 3 do not/;
+  await filter(tab, 'prefix', 'pro');
+  const waits = /^Read keys with the prefix “pro”: waiting for a majority \(members 2 and 3 do not/;
   await tab.says('.above .waits', waits);
   await tab.caption(/^All keys as of/);
   await tab.put('lonely', 'v');
-  await tab.says('.entry .waits', /^Put “lonely”: waiting for a majority .* \d s so far\./);
+  await tab.says('.foot .waits', /^Put “lonely”: waiting for a majority .* \d s so far\./);
   await tab.says('[data-field=put-answer]', /^$/);
   await tab.readingSays(/request timed out|no leader/);
   assert.deepEqual(await tab.rows(), {});
@@ -80,18 +81,18 @@ scene('without a majority the page says what waits and for what', async (stage) 
   await tab.putSays(/^Put “lonely”: etcdserver: request timed out.*may have been done/);
 
   // One member's own copy needs nobody else, and says whose it is.
-  await tab.page.getByLabel('Prefix').fill('');
-  await tab.page.getByLabel('Serializable').check();
+  await filter(tab, 'prefix', '');
+  await filter(tab, 'serializable', true);
   await tab.row('a', '1');
   await tab.caption(/^All keys in member 1’s own copy as of revision/);
-  await tab.page.getByLabel('Serializable').uncheck();
+  await filter(tab, 'serializable', false);
 
   // What was wrong is not wrong any more when the cluster is well.
   await tab.put('late', 'v');
   await tab.press('2', 'Restart');
   await tab.leader({ running: 2 });
   await tab.caption(/^All keys, live/);
-  await tab.says('.entry .outcome', /^(Ctrl.Enter puts|Put “late”: (answered|failed while))/);
+  await tab.says('.foot .said', /^Put “late”: (saved|failed while|it was done|no answer)/);
   await tab.readingSays(/^$/);
 });
 
@@ -102,22 +103,21 @@ scene('YAML is checked, and made readable', async (stage) => {
   await tab.show();
   await value.fill('kind: Pod # mine\nspec:\n      mode: 0644\n');
   await format('YAML');
-  await tab.says('.json:not(.none)', /^Valid YAML/);
+  await tab.says('[data-field=syntax]', /^Valid YAML/);
   assert.equal(await value.inputValue(), 'kind: Pod # mine\nspec:\n  mode: 0644\n');
   await value.fill('kind: Pod\nspec: [1,\n');
   await format('YAML');
-  await tab.says('.json:not(.none)', /^Invalid YAML: .* line \d/);
+  await tab.says('[data-field=syntax]', /^Invalid YAML: .* line \d/);
 });
 
 scene('many things at once: events, leases, transactions and deletions', async (stage) => {
   const { tab, etcdctl } = await formed(stage);
   const { page } = tab;
-  const opens = (name) => page.getByRole('tab', { name, exact: true }).click();
+  const opens = (name) => page.getByRole('button', { name, exact: true }).click();
   await opens('Events');
-  await page.keyboard.press('ArrowRight');
-  await page.getByRole('tab', { name: 'Leases', selected: true }).waitFor();
+  await opens('Leases');
   await page.getByRole('button', { name: 'Grant' }).click();
-  await tab.says('.leases', /\d+ of 60 s/);
+  await tab.says('.leases', /s left of 1 min/);
   const [lease] = /[0-9a-f]{8,}/.exec(await etcdctl.run('lease', 'list'));
   await etcdctl.run('put', 'held', 'by a lease', `--lease=${lease}`);
   await tab.says('.feed', /put.*held.*by a lease/s);
@@ -137,19 +137,19 @@ scene('many things at once: events, leases, transactions and deletions', async (
   await tab.says('.same', /etcdctl .*txn/);
 
   for (const name of ['x/1', 'x/2', 'y']) await etcdctl.run('put', name, 'v');
-  await opens('Delete many');
-  await page.locator('#many-prefix').fill('x/');
-  await page.getByRole('button', { name: 'Preview' }).click();
+  await tab.row('y', 'v');
+  await page.locator('[data-folder="x/"]').click();
+  await opens('Delete 2 keys…');
   await tab.says('.doomed', /x\/1.*x\/2/s);
-  await page.getByRole('button', { name: 'Delete 2 keys' }).click();
+  await opens('Delete 2 keys');
   await until('both to be gone', async () => (await etcdctl.value('x/2')) === undefined);
   assert.equal(await etcdctl.value('y'), 'v');
 
   // They come back, except for what was put since.
   await etcdctl.run('put', 'x/1', 'newer');
-  await page.getByRole('button', { name: 'Undo deleting keys that start with' }).click();
+  await page.getByRole('button', { name: 'Undo deleting the keys with the prefix' }).click();
   await until('one to be back', async () => (await etcdctl.value('x/2')) === 'v');
-  await tab.says('[role=tabpanel] [role=status]', /1 key restored\. 1 key skipped/);
+  await tab.says('.foot', /1 key restored\. 1 key skipped/);
   assert.equal(await etcdctl.value('x/1'), 'newer');
 });
 

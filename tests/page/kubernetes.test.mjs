@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { downloads, press, serverWithPage } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
@@ -28,6 +29,7 @@ scene('an object is shown as by kubectl, and saved for kubectl apply', async (st
   const download = await downloads(tab);
   await tab.edit(SETTINGS);
   await tab.says('.object', /^apiVersion: v1\ndata:\n {2}a: "no"\n[^]*resourceVersion: "3"/);
+  assert.equal(await tab.page.locator('#value').isVisible(), false);
   await press(tab, 'YAML to apply');
   assert.match(
     await download(),
@@ -38,10 +40,7 @@ scene('an object is shown as by kubectl, and saved for kubectl apply', async (st
   await tab.says('.object', /kind: Namespace/);
   await press(tab, 'YAML to apply');
   assert.match(await download(), /name: shop\n---\n[^]*name: settings/);
-  await tab.says(
-    '.take-along',
-    /shop\/key is encrypted by the provider aescbc v1 with the key "first"/,
-  );
+  await tab.says('.foot', /shop\/key is encrypted by the provider aescbc v1 with the key "first"/);
   await tab.edit('/registry/secrets/shop/key');
   await tab.says('.object', /is encrypted by the provider aescbc/);
 });
@@ -66,7 +65,7 @@ scene('kubectl in the terminal reads the cluster, or the backup that is open', a
     await run('kubectl recover cm settings -n shop'),
     /revision 4\napiVersion: v1\ndata:/,
   );
-  await tab.page.getByLabel('Read at revision').fill('3');
+  await filter(tab, 'revision', '3');
   await tab.says('[data-field=past]', /value at revision 3/);
   await press(tab, 'YAML to apply');
   assert.match(await download(), /name: shop\n---\n[^]*name: settings/);

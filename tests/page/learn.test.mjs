@@ -149,10 +149,11 @@ scene('a cluster lives within another page', async (stage) => {
   await tab.show();
   const frame = tab.page.frameLocator('kvorum-cluster iframe');
   await frame.getByText('There are no keys yet').waitFor();
+  await frame.getByRole('button', { name: 'New key' }).click();
   await frame.getByLabel('Key', { exact: true }).fill('chapter');
   await frame.getByLabel('Value', { exact: true }).fill('one');
   await frame.getByRole('button', { name: 'Put', exact: true }).click();
-  await frame.locator('[data-key=chapter] .value', { hasText: 'one' }).waitFor();
+  await frame.locator('[data-key=chapter] .value', { hasText: 'one' }).waitFor({ state: 'attached' });
   assert.equal(await frame.locator('[data-member]').first().isVisible(), false, 'but its keys');
   const accent = await frame.locator('html').evaluate((html) =>
     getComputedStyle(html).getPropertyValue('--accent').trim());

@@ -1,5 +1,6 @@
 // A cluster that has users: the page asks who is there.
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -27,7 +28,7 @@ scene('whoever logs in on the page sees and changes what he may', async (stage) 
   await logIn(tab, 'ann', 'pw');
   await tab.says('[data-field=user]', /ann/);
   await tab.section('Keys');
-  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
+  await filter(tab, 'prefix', 'team/');
   await tab.put('team/a', 'by ann');
   await tab.row('team/a', 'by ann');
   await tab.put('secret', 'by ann');
@@ -42,7 +43,7 @@ scene('whoever logs in on the page sees and changes what he may', async (stage) 
   });
   await logIn(tab, 'root', 'pw');
   await tab.says('[data-field=user]', /root/);
-  await tab.page.getByLabel('Prefix', { exact: true }).fill('');
+  await filter(tab, 'prefix', '');
   await tab.row('secret', 'of root');
 });
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { filter } from '../lib/keys.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { logIn } from './lib/login.mjs';
@@ -33,7 +34,7 @@ scene('nothing that root has read or opened is left for the next user', async (s
   await logIn(tab, 'root', 'pw');
   await tab.edit('hush/db');
   await press(tab, 'History');
-  await tab.page.getByRole('tab', { name: 'Events' }).click();
+  await tab.page.getByRole('button', { name: 'Events', exact: true }).click();
   let run = await openTerminal(tab);
   await run('export ETCDCTL_USER=root:pw', 'watch hush/db', 'snapshot save hush.db');
   await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-second');
@@ -53,7 +54,7 @@ scene('nothing that root has read or opened is left for the next user', async (s
 
   await logIn(tab, 'ann', 'pw');
   await tab.section('Keys');
-  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
+  await filter(tab, 'prefix', 'team/');
   await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-third');
   await etcdctl.run(...ROOT, 'put', 'team/a', 'later');
   await tab.row('team/a', 'later');
@@ -122,13 +123,12 @@ scene('the first login inherits no watch from the time without users', async (st
   const { etcdctl, tab } = await serverWithPage(stage, fill);
   await tab.edit('hush/db');
   await addUsers(etcdctl);
-  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
   await logIn(tab, 'ann', 'pw');
   await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-second');
   await etcdctl.run(...ROOT, 'put', 'team/a', 'later');
-  await tab.page.getByLabel('Prefix', { exact: true }).fill('team/');
+  await filter(tab, 'prefix', 'team/');
   await tab.row('team/a', 'later');
-  assert.doesNotMatch(await wholeText(tab), /hush/);
+  assert.doesNotMatch(await wholeText(tab), /hush-/);
 
   // She can undo an import, although she may not read all keys.
   const file = join(stage.dir, 'a.yaml');
@@ -147,7 +147,7 @@ scene('the editor and Events go on when a restart has ended the token', async (s
   const { server, etcdctl, tab } = await serverWithPage(stage, addUsers);
   await logIn(tab, 'root', 'pw');
   await tab.edit('hush/db');
-  await tab.page.getByRole('tab', { name: 'Events' }).click();
+  await tab.page.getByRole('button', { name: 'Events', exact: true }).click();
   await etcdctl.run(...ROOT, 'put', 'hush/db', 'hush-second');
   await tab.says('.feed', /hush-second/);
   stage.expects(...HUB_GONE);

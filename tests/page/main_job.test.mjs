@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -49,10 +50,10 @@ scene('a page and etcdctl see the same keys', async (stage) => {
   await etcdctl.run('put', 'other', 'x');
   await page.row('other', 'x');
   await page.section('Keys');
-  await page.page.getByLabel('Prefix').fill('key');
+  await filter(page, 'prefix', 'key');
   await page.row('other', undefined);
   await page.row('key2', 'seen');
-  await page.page.getByLabel('Prefix').fill('');
+  await filter(page, 'prefix', '');
   await page.row('other', 'x');
 
   assert.equal(await page.page.evaluate(() => window.notReloaded), true);
@@ -70,17 +71,16 @@ scene('a page reads the past, and says in words what is wrong', async (stage) =>
   await page.row('k', 'second');
 
   await page.section('Keys');
-  const at = page.page.getByLabel('Read at revision');
-  await at.fill(String(header.revision));
+  await filter(page, 'revision', String(header.revision));
   await page.row('k', 'first');
   await etcdctl.run('put', 'k', 'third');
   assert.equal((await page.rows()).k.value, 'first', 'the past does not change');
   await page.page.getByRole('button', { name: 'Back to now' }).click();
   await page.row('k', 'third');
 
-  await at.fill('1000000');
+  await filter(page, 'revision', '1000000');
   await page.readingSays(/etcdserver: mvcc: required revision is a future revision/);
-  await at.fill('');
+  await filter(page, 'revision', '');
   await page.readingSays(/^$/);
   await page.row('k', 'third');
 
@@ -91,7 +91,7 @@ scene('a page reads the past, and says in words what is wrong', async (stage) =>
   await page.put('k', 'fourth');
   await page.putSays(/^$/);
   await page.row('k', 'fourth');
-  const answered = /^Put “k”: answered by member [123] at revision \d+ in [\d.]+ m?s\.$/;
+  const answered = /^Put “k”: saved at revision \d+ \(member [123], [\d.]+ m?s\)\.$/;
   await page.says('[data-field=put-answer]', answered);
   await page.says('[data-field=answered]', /^Answered by member [123] in [\d.]+ m?s\.$/);
 

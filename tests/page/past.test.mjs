@@ -3,11 +3,13 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { downloads, press, serverWithPage } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const PAST = '[data-field=past]';
+const OUTCOME = '.foot .said';
 const DELETIONS = '[data-field=deletions]';
 const BANNER = '[data-notice=opened-backup]';
 
@@ -33,10 +35,10 @@ scene('a value is shown at the chosen revision, and a deleted key is put back', 
   await tab.edit('secret');
   await tab.says('.object', /password: newer/);
   const cut = await tab.page
-    .locator('.object')
+    .locator('.code:has(.object)')
     .evaluate((pre) => pre.scrollHeight - pre.clientHeight);
   assert.equal(cut, 0);
-  await tab.page.getByLabel('Read at revision').fill('2');
+  await filter(tab, 'revision', '2');
   await tab.says('.object', /password: older/);
   await etcdctl.feed(secret('newest'), 'put', 'secret');
   await tab.says(PAST, /value at revision 2\. It was last changed at revision 7/);
@@ -46,35 +48,35 @@ scene('a value is shown at the chosen revision, and a deleted key is put back', 
 
   await putBack(tab);
   await press(tab, 'Write the key anyway');
-  await tab.says('[data-field=overwrite]', /has another value[^]*newest[^]*older/);
+  await tab.says('[data-field=conflict]', /exists already[^]*newest[^]*older/);
   assert.equal(await etcdctl.value('secret'), secret('newest'));
-  await press(tab, 'Overwrite it');
-  await tab.says(PAST, /“secret” is back in the cluster at .* at revision 8/);
+  await press(tab, 'Overwrite theirs');
+  await tab.says(OUTCOME, /“secret” back into the cluster at .*: saved at revision 8/);
   assert.equal(await etcdctl.value('secret'), secret('older'));
 
   await press(tab, 'Back to now');
-  await tab.page.getByLabel('Search').fill('GON');
+  await tab.page.getByLabel('Search', { exact: true }).fill('GON');
   await press(tab, 'Deleted keys');
   await tab.page.locator('[data-deleted=gone]').click();
   await tab.says(PAST, /value at revision 5\. It was deleted later/);
   await press(tab, 'History');
-  await tab.says('.versions li', /^r6deleted\nr5last\nr4first$/);
+  await tab.says('.versions li', /^Revision 6deleted\nRevision 5last\nRevision 4first$/);
   await putBack(tab);
   await tab.says('[data-deleted=gone]', /deleted at 6, exists again/);
   assert.equal(await etcdctl.value('gone'), 'last');
 
   await etcdctl.run('compact', '7');
-  await tab.page.getByLabel('Prefix', { exact: true }).fill('g');
+  await filter(tab, 'prefix', 'g');
   await tab.says(
     DELETIONS,
     /^No key .* A compaction has dropped what was deleted up to revision 7/,
   );
   await press(tab, 'Deleted keys');
   await tab.edit('gone');
-  await tab.page.getByLabel('Read at revision').fill('4');
+  await filter(tab, 'revision', '4');
   await tab.says('.editor', /has been compacted/);
   assert.equal(await tab.page.inputValue('#value'), '');
-  await tab.page.getByLabel('Read at revision').fill('9');
+  await filter(tab, 'revision', '9');
   await tab.says(PAST, /value at revision 9/);
 });
 
@@ -89,7 +91,7 @@ scene('the keys of a backup are exported and put back, and no section hides it',
   await tab.edit('secret');
   await putBack(tab);
   await press(tab, 'Write the key anyway');
-  await tab.says(PAST, /“secret” is back/);
+  await tab.says(OUTCOME, /“secret” back into .*: saved/);
   assert.equal(await etcdctl.value('secret'), secret('newer'));
   await press(tab, 'Deleted keys');
   await tab.page.locator('[data-deleted=gone]').click();
@@ -114,11 +116,11 @@ scene('a value that is put back does not end with the lease of the newer one', a
   const lease = (await etcdctl.run('lease', 'grant', '600')).split(' ')[1];
   await etcdctl.run('put', 'gone', 'leased', '--lease', lease);
   await tab.edit('gone');
-  await tab.page.getByLabel('Read at revision').fill('5');
+  await filter(tab, 'revision', '5');
   await tab.says(PAST, /value at revision 5/);
   await putBack(tab);
-  await press(tab, 'Overwrite it');
-  await tab.says(PAST, /at revision 8\./);
+  await press(tab, 'Overwrite theirs');
+  await tab.says(OUTCOME, /saved at revision 8/);
   await etcdctl.run('lease', 'revoke', lease);
   assert.equal(await etcdctl.value('gone'), 'last');
 });
@@ -140,6 +142,6 @@ scene('a late answer raises no question about a key that is not shown', async (s
   await tab.edit('secret');
   await tab.says('.object', /password: newer/);
   server.child.kill('SIGCONT');
-  await tab.says(PAST, /“other” was not put back/);
-  assert.equal(await tab.page.locator('[data-field=overwrite]').count(), 0);
+  await tab.says(OUTCOME, /“other” back into .*: not done/);
+  assert.equal(await tab.page.locator('[data-field=conflict]').count(), 0);
 });

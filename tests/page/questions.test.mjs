@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { button, press, serverWithPage } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
@@ -16,7 +17,7 @@ scene(
       await etcdctl.run('put', 'a', 'old');
       await etcdctl.run('put', 'a', 'new', '--lease', lease);
     });
-    await tab.page.getByRole('tab', { name: 'Leases' }).click();
+    await tab.page.getByRole('button', { name: 'Leases', exact: true }).click();
     await button(tab, 'Revoke').dblclick();
     await button(tab, 'Revoke it, and delete 1 key?').waitFor();
     await tab.section('Data');
@@ -91,9 +92,9 @@ scene('a restore withdraws an undo and a preview, and empties the editor', async
   await press(tab, 'Put these keys');
   await tab.says('[data-deed=import]', /Undo the import/);
   await tab.edit('A');
-  await tab.page.getByRole('tab', { name: 'Delete many' }).click();
-  await press(tab, 'Preview');
-  const deleteAll = tab.page.getByRole('button', { name: 'Delete 1 key', includeHidden: true });
+  await filter(tab, 'prefix', 'A');
+  await press(tab, 'Delete 1 key…');
+  const deleteAll = tab.page.locator('.doomed .danger');
   await deleteAll.waitFor();
   await tab.section('Data');
   await tab.page.getByLabel('File to restore').setInputFiles(backup);

@@ -63,12 +63,12 @@ scene(
     await tab.page.getByRole('link', { name: 'namespaces/shop' }).click();
     await tab.says('.object', /deletionTimestamp/);
     assert.equal(await tab.page.locator('.object .key').first().textContent(), 'apiVersion');
-    assert.equal(await tab.page.locator('.past button').first().textContent(), 'YAML to apply');
+    assert.equal(await tab.page.locator('.keys .primary').textContent(), 'YAML to apply');
     await tab.page.getByRole('button', { name: /^Put back into/ }).click();
     await tab.says('[data-field=raw-key]', /marked for deletion, so Kubernetes deletes it again/);
     assert.equal((await etcdctl.run('get', NAMESPACE)).trim(), '');
     await press(tab, 'Write the key anyway');
-    await tab.says('.past', /is back in the cluster/);
+    await tab.says('.foot', /back into the cluster.*: saved/);
   },
 );
 
@@ -90,7 +90,7 @@ scene('a Secret is read with its key, and the browser stores nothing for that', 
   await tab.says('.object', /kind: Secret[^]*a: hi/);
   await press(tab, 'YAML to apply');
   assert.match(await download(), /^apiVersion: v1\ndata:\n {2}a: aGk=/);
-  await tab.says('.past .note', /^secret\/db, as it was at revision 6\s*$/);
+  await tab.says('[data-field=put-answer]', /^secret\/db, as it was at revision 6\s*$/);
   assert.equal(await storage(), before);
 });
 
@@ -177,12 +177,11 @@ scene('an undo asks before it writes the key of an object', async (stage) => {
   await press(tab, 'Delete');
   await undo('Cancel');
   await undo('Write the key anyway');
-  await tab.says('[data-field=deleted]', /^Restore/);
+  await tab.says('[data-field=put-answer]', /^Restore/);
   await until('the key to be back', async () => (await stored(etcdctl)) === SHOP);
 
-  await tab.page.getByRole('tab', { name: 'Delete many' }).click();
-  await tab.page.locator('#many-prefix').fill('/');
-  await press(tab, 'Preview');
+  await tab.page.locator('[data-folder="/registry/"]').click();
+  await press(tab, 'Delete 1 key…');
   await press(tab, 'Delete 1 key');
   await undo('Undo it anyway');
   await until('the key to be back', async () => (await stored(etcdctl)) === SHOP);

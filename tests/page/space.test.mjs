@@ -8,6 +8,7 @@ import { drop } from '../lib/drop.mjs';
 import { need } from '../lib/env.mjs';
 import { ctl } from '../lib/etcdctl.mjs';
 import { FileServer } from '../lib/files.mjs';
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -86,9 +87,9 @@ scene('a backup that is dropped on a static page is read where it is', async (st
   assert.equal(await tab.page.getByRole('button', { name: /^(Put|Delete)$/ }).count(), 0);
   await press(tab, 'History');
   await tab.says('.versions', /newest[^]*bbb[^]*aaa/);
-  await tab.page.getByLabel('Read at revision').fill('2');
+  await filter(tab, 'revision', '2');
   await tab.count('1 key');
-  await tab.page.getByLabel('Read at revision').fill('');
+  await filter(tab, 'revision', '');
   await readSpace(tab);
 
   await press(tab, 'Close it');

@@ -26,9 +26,11 @@ impl Mounted {
         let connection = Connection::new(Memo::new(move |_| cluster.get()), Memo::new(|_| true));
         connection.set_carrier(TestCarrier(send));
         connection.set_route(Some(Route::Hub));
+        let cluster_of_login = connection.of_login();
+        cluster_of_login.poll_access();
         let panel = move || {
-            provide_context(connection);
-            view! { <KeysPanel cluster=connection/> }.into_any()
+            provide_context(cluster_of_login);
+            view! { <KeysPanel cluster=cluster_of_login/> }.into_any()
         };
         let owner = Owner::new();
         let view = owner.with(|| mount_to(parent, panel));

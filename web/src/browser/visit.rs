@@ -7,6 +7,7 @@ use wasm_bindgen::JsValue;
 
 use super::js;
 use crate::page::rules::address::{self, Address};
+use crate::page::rules::section::Section;
 
 /// Whether the page was loaded by the back or forward button (and not restored from the
 /// back/forward cache).
@@ -93,8 +94,8 @@ fn matches(media: &str) -> bool {
 
 /// Parses the page's URL. Invitation keys are in its fragment, which browsers do not send.
 pub(crate) fn address() -> Result<Address, String> {
-    // A key may have any name, also one that looks like parameters once it is decoded.
-    let hash = Some(hash()).filter(|hash| !hash.starts_with("#key="));
+    // A key or a filter may be any text, also one that looks like parameters once it is decoded.
+    let hash = Some(hash()).filter(|hash| Section::of(hash) != Some(Section::Keys));
     let query = query() + &hash.unwrap_or_default();
     Address::parse(&js_sys::decode_uri_component(&query).map_or(query, String::from))
 }

@@ -1,8 +1,14 @@
-//! The section *Keys*: the list of keys, the editor, history, leases and transactions.
+//! The section *Keys*: a tree of keys, the open key with its history, leases and transactions.
 //!
-//! The list reads a range in pages at one revision, and a watch keeps it current. Each write is a
-//! transaction that compares the version that the user has seen, and can be undone. The section
-//! knows only a `Connection`, so it shows a cluster and an opened backup alike.
+//! The tree reads a range in pages at one revision, and a watch keeps it current. The section knows
+//! only a `Connection`, so it shows a cluster and an opened backup alike. It keeps three rules,
+//! which `web/tests/browser/seeded.rs` checks:
+//!
+//! 1. A put replaces only a version that its user has worked from, or has chosen to replace
+//!    (`rules::basis`, `state::write`).
+//! 2. The outcome of each action is in view: done, refused or unknown (`state::report`).
+//! 3. It shows only what its user may read now. When permissions change, each part watches and
+//!    reads anew. Only a refusal drops data, and unsaved text stays.
 
 /// The logic that needs no browser.
 pub mod rules {
@@ -20,6 +26,7 @@ pub mod rules {
     pub mod link;
     pub mod listing;
     pub mod readable;
+    pub mod remaining;
     pub mod scope;
     pub mod tree;
     pub mod undo;
@@ -28,33 +35,39 @@ pub mod rules {
 
 #[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
+    pub(crate) mod address;
     pub(crate) mod bulk_undo;
+    pub(crate) mod delete_many;
     pub(crate) mod deleted;
     pub(crate) mod deletions;
     pub(crate) mod editor;
     pub(crate) mod history;
     pub(crate) mod leases;
     pub(crate) mod list;
-    pub(crate) mod put_back;
+    pub(crate) mod report;
     pub(crate) mod rows;
+    pub(crate) mod write;
 }
 
 #[cfg(target_arch = "wasm32")]
 pub(crate) mod view {
+    pub(crate) mod browser;
     pub(crate) mod builder;
-    pub(crate) mod bulk;
+    pub(crate) mod conflict;
+    pub(crate) mod controls;
+    pub(crate) mod delete_many;
     pub(crate) mod deleted;
     pub(crate) mod deleted_keys;
     pub(crate) mod difference;
     pub(crate) mod editor;
     pub(crate) mod feed;
+    pub(crate) mod footer;
+    pub(crate) mod header;
     pub(crate) mod history;
     pub(crate) mod leases;
     pub(crate) mod list;
     pub(crate) mod object;
     pub(crate) mod panel;
-    pub(crate) mod past;
     pub(crate) mod raw_key;
-    pub(crate) mod tabs;
     pub(crate) mod value;
 }

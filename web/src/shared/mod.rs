@@ -20,7 +20,6 @@ pub(crate) mod view {
     pub(crate) mod command;
     pub(crate) mod confirm;
     pub(crate) mod focus;
-    pub(crate) mod fold;
     pub(crate) mod progress;
     pub(crate) mod sorted;
 }

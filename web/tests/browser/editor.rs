@@ -1,12 +1,16 @@
 //! The editor writes, deletes and discards only what its user means.
 
+use wasm_bindgen::JsCast;
 use wasm_bindgen_test::wasm_bindgen_test as test;
+use web_sys::HtmlTextAreaElement;
 
 use crate::screen::{Screen, property};
 
 const ANSWER: &str = "[data-field=put-answer]";
 const CONFLICT: &str = "[data-field=conflict]";
-const ESCAPES: &str = ".entry [type=checkbox]";
+const NEWER: &str = "[data-field=newer]";
+const FACTS: &str = "[data-field=facts]";
+const ESCAPES: &str = "#escapes";
 
 async fn editing(value: &str) -> Screen {
     let screen = Screen::keys(&[("a", "first"), ("a", value), ("b", "kept")]).await;
@@ -20,7 +24,7 @@ async fn a_new_key_is_put() {
     screen.fill("#key", "k").await;
     screen.fill("#value", "v").await;
     screen.press("Put").await;
-    screen.says(ANSWER, "answered by member 1").await;
+    screen.says(ANSWER, "saved at revision 2").await;
     screen.says("[data-key=k]", "v").await;
     assert_eq!(screen.stored("k").as_deref(), Some("v"));
     assert!(!screen.guards_leaving());
@@ -49,12 +53,12 @@ async fn a_key_needs_a_name() {
 #[test]
 async fn each_way_out_of_an_edit_asks() {
     let screen = editing("old").await;
-    screen.press("History").await;
     screen.fill("#value", "mine").await;
     screen.click_row("b").await;
-    screen.press("New").await;
-    screen.click(".versions button", "r2").await;
-    screen.press("Restore this version").await;
+    screen.press("New key").await;
+    screen.press("History").await;
+    screen.click("[data-version='2']", "").await;
+    screen.press("Restore revision 2").await;
     assert_eq!(*screen.questions.borrow(), ["Your edit of “a” is not stored. Discard it?"; 3]);
     assert!(screen.guards_leaving());
     assert_eq!([screen.value("#key"), screen.value("#value")], ["a", "mine"]);
@@ -79,9 +83,9 @@ async fn a_put_overwrites_no_change_that_its_user_has_not_seen() {
     let screen = editing("old").await;
     screen.fill("#value", "mine").await;
     screen.member().put("a", "theirs");
-    screen.says(CONFLICT, "was changed at revision 5").await;
-    screen.says(CONFLICT, "theirs").await;
+    screen.says(NEWER, "from revision 5").await;
     screen.press("Put").await;
+    screen.says(CONFLICT, "Theirs, from revision 5Yourstheirsmine").await;
     screen.says("#put-error", "not done, because the key has changed").await;
     assert_eq!(screen.stored("a").as_deref(), Some("theirs"));
     screen.press("Overwrite theirs").await;
@@ -89,10 +93,85 @@ async fn a_put_overwrites_no_change_that_its_user_has_not_seen() {
 }
 
 #[test]
+async fn a_touched_field_keeps_its_text_and_its_caret() {
+    let screen = editing("old").await;
+    let field = screen.says("#value", "").await.unchecked_into::<HtmlTextAreaElement>();
+    screen.focus("#value");
+    field.set_selection_range(1, 1).unwrap();
+    screen.member().put("a", "theirs");
+    screen.says(NEWER, "A newer version exists").await;
+    assert_eq!((field.value(), field.selection_start().unwrap()), ("old".into(), Some(1)));
+}
+
+#[test]
+async fn an_expiry_is_set_and_removed_without_the_edit_and_without_its_lease() {
+    let screen = editing("old").await;
+    screen.fill("#value", "unsaved").await;
+    screen.fill("#ttl", "600").await;
+    screen.press("Set expiry").await;
+    screen.says(FACTS, "Expiresin 10 min 0 s").await;
+    screen.press("Remove expiry").await;
+    screen.says(FACTS, "Expiresnever").await;
+    let stored = screen.member().get("a").unwrap();
+    assert_eq!((stored.value, stored.lease, screen.member().leases()), ("old".into(), 0, vec![1]));
+    screen.press("Put").await;
+    screen.until_stored("a", Some("unsaved")).await;
+}
+
+#[test]
+async fn a_restored_version_does_not_inherit_a_lease() {
+    let screen = editing("old").await;
+    screen.fill("#ttl", "600").await;
+    screen.press("Put").await;
+    screen.says(ANSWER, "saved").await;
+    screen.press("History").await;
+    screen.says(".difference", "Revision 3, no leaseRevision 5, newest, lease 1").await;
+    screen.click("[data-version='2']", "").await;
+    screen.press("Restore revision 2").await;
+    screen.until_stored("a", Some("first")).await;
+    assert_eq!(screen.member().get("a").map(|kv| kv.lease), Some(0));
+}
+
+#[test]
+async fn a_refused_put_leaves_no_lease() {
+    let screen = editing("old").await;
+    screen.fill("#value", "mine").await;
+    screen.fill("#ttl", "600").await;
+    screen.member().put("a", "theirs");
+    screen.press("Put").await;
+    screen.says(CONFLICT, "theirs").await;
+    screen.until("no lease", || screen.member().leases().is_empty().then_some(())).await;
+}
+
+#[test]
+async fn a_stored_value_with_an_invisible_character_is_no_edit() {
+    let screen = editing("old").await;
+    screen.fill("#value", "\u{feff}a\u{200b}").await;
+    screen.press("Put").await;
+    screen.says(ANSWER, "saved at").await;
+    assert!(!screen.guards_leaving());
+}
+
+#[test]
+async fn a_large_value_is_laid_out_only_on_request() {
+    for (bytes, is_cut) in [(200_000, false), (200_001, true)] {
+        let screen = editing(&"x\n".repeat(bytes)[..bytes]).await;
+        assert_eq!(screen.value("#value").is_empty(), is_cut);
+        if is_cut {
+            screen.press("Edit").await;
+            screen
+                .until("the value", || (screen.value("#value").len() == bytes).then_some(()))
+                .await;
+        }
+    }
+}
+
+#[test]
 async fn a_conflict_may_end_with_their_value() {
     let screen = editing("old").await;
     screen.fill("#value", "mine").await;
     screen.member().put("a", "theirs");
+    screen.press("Compare").await;
     screen.press("Use theirs").await;
     screen.shows("#value", "theirs").await;
     assert!(!screen.has(CONFLICT) && !screen.guards_leaving());
@@ -103,7 +182,8 @@ async fn a_key_that_was_deleted_during_an_edit_can_be_put_again() {
     let screen = editing("old").await;
     screen.fill("#value", "mine").await;
     screen.member().delete("a");
-    screen.says(CONFLICT, "was deleted at revision 5").await;
+    screen.says(NEWER, "was deleted").await;
+    screen.press("Put").await;
     screen.press("Put it again").await;
     screen.until_stored("a", Some("mine")).await;
 }
@@ -162,15 +242,15 @@ async fn deletions_are_undone_unless_the_key_exists_again() {
     for key in ["a", "b", "c"] {
         screen.edit(key).await;
         screen.press("Delete").await;
-        screen.says("[data-field=deleted]", &format!("Deleted “{key}”")).await;
+        screen.says(ANSWER, &format!("Delete “{key}”: done")).await;
     }
     screen.click("#undo", "“c”").await;
-    screen.says("[data-field=deleted]", "Restore “c”: answered").await;
+    screen.says(ANSWER, "Restore “c”: done").await;
     screen.member().put("b", "newer");
     screen.click("#undo", "“b”").await;
-    screen.says("[data-field=deleted]", "“b” was not restored: it exists again").await;
+    screen.says("#put-error", "Restore “b”: not done, because the key exists").await;
     screen.click("#undo", "“a”").await;
-    screen.says("[data-field=deleted]", "Restore “a”: answered").await;
+    screen.says(ANSWER, "Restore “a”: done").await;
     assert_eq!(["a", "b", "c"].map(|key| screen.stored(key).unwrap()), ["1", "newer", "3"]);
     assert!(!screen.has("#undo"));
 }
@@ -179,9 +259,9 @@ async fn deletions_are_undone_unless_the_key_exists_again() {
 async fn a_dismissed_deletion_stays() {
     let screen = editing("1").await;
     screen.press("Delete").await;
-    screen.says("[data-field=deleted]", "Deleted “a”").await;
+    screen.says(ANSWER, "Delete “a”: done").await;
     screen.press("Dismiss").await;
-    screen.until("the notice to go", || (!screen.has("[data-field=deleted]")).then_some(())).await;
+    screen.until_gone("#undo").await;
     assert_eq!(screen.stored("a"), None);
 }
 
@@ -189,10 +269,10 @@ async fn a_dismissed_deletion_stays() {
 async fn an_earlier_version_is_compared_and_restored() {
     let screen = editing("second").await;
     screen.press("History").await;
-    screen.click(".versions button", "r2").await;
+    screen.click("[data-version='2']", "").await;
     screen.says(".difference", "first").await;
     screen.says(".difference", "second").await;
-    screen.press("Restore this version").await;
+    screen.press("Restore revision 2").await;
     screen.until_stored("a", Some("first")).await;
 }
 
@@ -204,7 +284,7 @@ async fn bytes_that_are_no_text_are_put_back_as_they_were() {
     screen.edit("bin").await;
     assert_eq!(screen.value("#value"), r"\x00\xff\xfe\x01\\\r\n");
     screen.press("Put").await;
-    screen.says(ANSWER, "answered").await;
+    screen.says(ANSWER, "saved").await;
     let stored = screen.member().get("bin").unwrap();
     assert_eq!((&stored.value[..], stored.version), (&binary[..], 2));
 
@@ -224,7 +304,7 @@ async fn escapes_name_any_key() {
     screen.fill("#key", r"k\xff\xfe").await;
     screen.fill("#value", r"\x07").await;
     screen.press("Put").await;
-    screen.says(ANSWER, "answered").await;
+    screen.says(ANSWER, "saved").await;
     assert_eq!(screen.member().get(b"k\xff\xfe").unwrap().value, b"\x07"[..]);
 }
 
@@ -235,7 +315,7 @@ async fn text_stays_the_same_with_and_without_escapes() {
         let screen = editing(text).await;
         for version in [3, 4] {
             screen.press("Put").await;
-            screen.says("[data-field=facts]", &format!("Version{version}")).await;
+            screen.says(FACTS, &format!("Version{version}")).await;
             assert_eq!(screen.stored("a").as_deref(), Some(text));
             screen.click(ESCAPES, "").await;
         }
@@ -256,10 +336,13 @@ async fn a_key_of_blanks_or_of_two_lines_is_edited() {
 async fn json_is_checked_and_formatted() {
     let screen = Screen::keys(&[]).await;
     screen.fill("#value", r#"{"a": 1,}"#).await;
-    screen.says(".json:not(.none)", "Invalid JSON").await;
+    screen.says("[data-field=syntax]", "Invalid JSON").await;
     screen.fill("#value", r#"{"a":[1.10]}"#).await;
     screen.press("Format JSON").await;
     screen.shows("#value", "{\n  \"a\": [\n    1.10\n  ]\n}").await;
+    screen.says(".lines .literal", "1.10").await;
+    screen.key_down("#value", r#"{"key":"z","ctrlKey":true}"#);
+    screen.shows("#value", r#"{"a":[1.10]}"#).await;
 }
 
 #[test]
@@ -270,7 +353,7 @@ async fn a_restore_empties_the_editor_of_all_but_an_edit() {
     screen.edit("b").await;
     screen.fill("#value", "mine").await;
     screen.view.replace_cluster();
-    screen.until("the facts to go", || (!screen.has(".facts")).then_some(())).await;
+    screen.until_gone("[data-field=facts] dd").await;
     assert_eq!(screen.value("#value"), "mine");
 }
 
@@ -290,8 +373,8 @@ async fn a_restored_version_gets_no_ttl_that_was_left_in_the_field() {
     assert!(screen.guards_leaving());
     screen.agrees.set(true);
     screen.press("History").await;
-    screen.click(".versions button", "r2").await;
-    screen.press("Restore this version").await;
+    screen.click("[data-version='2']", "").await;
+    screen.press("Restore revision 2").await;
     screen.until_stored("a", Some("first")).await;
     assert_eq!(screen.member().get("a").map(|kv| kv.lease), Some(0));
 }

@@ -1,5 +1,6 @@
 //! The list of keys says what its rows are, and the form for transactions what it has done.
 
+use api::Error;
 use wasm_bindgen_test::wasm_bindgen_test as test;
 
 use crate::screen::Screen;
@@ -13,7 +14,7 @@ async fn the_list_shows_an_earlier_revision_and_comes_back() {
     screen.says(CAPTION, "All keys as they were at revision 2. They do not change.").await;
     screen.says("[data-key=k]", "one").await;
     screen.press("Back to now").await;
-    assert!(screen.has_focus("#revision"));
+    assert!(screen.has_focus("#search"));
     screen.says(CAPTION, "All keys, live").await;
     screen.says("[data-key=k]", "two").await;
 }
@@ -28,6 +29,31 @@ async fn a_wrong_revision_leaves_no_rows() {
         screen.says("[data-field=read-error]", error).await;
         assert!(!screen.has("[data-key]") && !screen.has(CAPTION));
     }
+}
+
+#[test]
+async fn an_outage_drops_nothing_and_a_refusal_all_but_unsaved_text() {
+    let screen = Screen::keys(&[("k", "stored")]).await;
+    screen.edit("k").await;
+    screen.fill("#value", "typed").await;
+    screen.member().read_error = Some(Error::Timeout);
+    screen.member().permit(Some(["", ""]));
+    screen.says("[data-field=read-error]", "timed out").await;
+    assert!(screen.has("[data-key=k]") && screen.has("[data-field=facts] dd"));
+    screen.member().permit(Some(["other/", ""]));
+    screen.says("[data-field=key-error]", "permission denied").await;
+    screen.until_gone("[data-key], [data-field=facts] dd").await;
+    assert_eq!(screen.value("#value"), "typed");
+}
+
+#[test]
+async fn a_refused_list_of_leases_does_not_look_empty() {
+    let screen = Screen::keys(&[]).await;
+    screen.press("Leases").await;
+    screen.says(".tool", "There are no leases").await;
+    screen.member().permit(Some(["other/", ""]));
+    screen.says("[data-field=leases-error]", "permission denied").await;
+    assert!(!screen.whole_text().contains("There are no leases"));
 }
 
 #[test]

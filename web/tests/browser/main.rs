@@ -7,5 +7,6 @@ mod editor;
 mod keys;
 mod member;
 mod screen;
+mod seeded;
 
 wasm_bindgen_test::wasm_bindgen_test_configure!(run_in_browser);

@@ -1,43 +1,109 @@
-//! The other end of a view's connection: the real store and its watches, without raft.
+//! The other end of the views' connections: the real store and its watches, without raft. As in
+//! etcd, a watch outlives the permission for it.
 
-use api::kv::{DeleteRangeRequest, KeyValue, PutRequest, RangeRequest};
+use api::auth::AuthStatusResponse;
+use api::kv::{DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use api::lease::{
+    LeaseGrantRequest, LeaseLeasesResponse, LeaseRevokeResponse, LeaseStatus,
+    LeaseTimeToLiveResponse,
+};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
+use api::watch::{WatchRequest, WatchResponse};
 use api::{Bytes, Error, Message};
-use mvcc::{Store, Watchers};
+use mvcc::{Budget, Store, Watchers, WriteTxn};
+
+/// The number of views that can share a member. Each has a user of its own.
+pub(crate) const USERS: u64 = 2;
+
+/// What the network loses of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Loss {
+    Request,
+    Answer,
+}
+
+/// What has become of a transaction.
+#[derive(Clone, Debug)]
+pub(crate) struct Served {
+    pub(crate) is_applied: bool,
+    /// The version of its first key before.
+    pub(crate) before: Option<KeyValue>,
+}
 
 pub(crate) struct Member {
     store: Store,
     watchers: Watchers,
     outbox: Vec<(u64, ServerMessage)>,
+    /// The prefix to which each user is limited; `None` while logins are off.
+    prefixes: Option<[&'static str; USERS as usize]>,
+    auth_revision: u64,
+    last_lease: i64,
+    /// What is lost of the next transaction.
+    pub(crate) loss: Option<Loss>,
+    pub(crate) last_txn: Option<Served>,
+    /// The error with which each read of keys fails.
+    pub(crate) read_error: Option<Error>,
 }
 
 impl Member {
     pub(crate) fn new() -> Self {
         let store = Store::new();
-        Self { watchers: Watchers::new(&store), store, outbox: Vec::new() }
+        Self {
+            watchers: Watchers::new(&store),
+            store,
+            outbox: Vec::new(),
+            prefixes: None,
+            auth_revision: 1,
+            last_lease: 0,
+            loss: None,
+            last_txn: None,
+            read_error: None,
+        }
     }
 
-    pub(crate) fn handle(&mut self, session: u64, body: &[u8]) {
+    pub(crate) fn handle(&mut self, user: u64, session: u64, body: &[u8]) {
+        let session = session * USERS + user;
         match ClientMessage::decode(body).expect("decode a message of the page") {
             ClientMessage::Request(Call { id, request, .. }) => {
-                let answer = Answer { id, result: self.serve(&request) };
+                let answer = Answer { id, result: self.serve(user, &request) };
                 self.outbox.push((session, ServerMessage::Response(answer)));
             }
-            ClientMessage::Watch(call) => {
-                self.watchers.request(&self.store, session, &call.request).expect("watch");
-            }
+            ClientMessage::Watch(call) => match &call.request {
+                WatchRequest::Create(create) if !self.may_read(user, &create.key) => {
+                    let refusal = WatchResponse {
+                        watch_id: -1,
+                        created: true,
+                        canceled: true,
+                        cancel_reason: Error::PermissionDenied.text().into(),
+                        ..WatchResponse::default()
+                    };
+                    self.outbox.push((session, ServerMessage::Watch(refusal)));
+                }
+                request => self.watchers.request(&self.store, session, request).expect("watch"),
+            },
             ClientMessage::End(_) => self.watchers.end(session),
             _ => {}
         }
     }
 
-    /// Takes the answers and the events for the page, encoded.
-    pub(crate) fn take_messages(&mut self) -> Vec<(u64, Vec<u8>)> {
+    /// Takes the answers and the events for a user's page, encoded.
+    pub(crate) fn take_messages(&mut self, user: u64) -> Vec<(u64, Vec<u8>)> {
         self.watchers.changed(&self.store).expect("read the changes");
         let step = self.watchers.step(&self.store).expect("read the history");
         let events = step.messages.into_iter();
         self.outbox.extend(events.map(|(session, event)| (session, ServerMessage::Watch(event))));
-        self.outbox.drain(..).map(|(session, message)| (session, message.encode_to_vec())).collect()
+        let own = self.outbox.extract_if(.., |(session, _)| *session % USERS == user);
+        own.map(|(session, message)| (session / USERS, message.encode_to_vec())).collect()
+    }
+
+    /// Limits each user to a prefix, or turns logins off.
+    pub(crate) fn permit(&mut self, prefixes: Option<[&'static str; USERS as usize]>) {
+        self.prefixes = prefixes;
+        self.auth_revision += 1;
+    }
+
+    pub(crate) fn may_read(&self, user: u64, key: &[u8]) -> bool {
+        self.prefixes.is_none_or(|prefixes| key.starts_with(prefixes[user as usize].as_bytes()))
     }
 
     /// Puts a key as another client.
@@ -57,12 +123,68 @@ impl Member {
         self.store.range(&range).expect("read").kvs.pop()
     }
 
-    fn serve(&mut self, request: &Request) -> Result<Response, Error> {
+    pub(crate) fn leases(&self) -> Vec<i64> {
+        self.store.leases().map(|(id, _)| id).collect()
+    }
+
+    /// Ends a lease, and deletes its keys.
+    pub(crate) fn revoke(&mut self, lease: i64) {
+        let mut revoke = WriteTxn::revoke(lease);
+        while let Ok(None) = revoke.step(&mut self.store, &mut Budget::new(100)) {}
+    }
+
+    fn serve(&mut self, user: u64, request: &Request) -> Result<Response, Error> {
         match request {
-            Request::Range(range) => self.store.range(range).map(Response::Range),
-            Request::Txn(txn) => self.store.txn(txn).map(Response::Txn),
+            Request::Range(range) if !self.may_read(user, &range.key) => {
+                Err(Error::PermissionDenied)
+            }
+            Request::Range(range) => match &self.read_error {
+                Some(error) => Err(error.clone()),
+                None => self.store.range(range).map(Response::Range),
+            },
+            Request::Txn(txn) => self.txn(user, txn),
+            Request::AuthStatus(_) => {
+                let (enabled, auth_revision) = (self.prefixes.is_some(), self.auth_revision);
+                Ok(AuthStatusResponse { enabled, auth_revision, ..<_>::default() }.into())
+            }
+            Request::LeaseGrant(grant) => {
+                self.last_lease += 1;
+                self.store
+                    .grant(&LeaseGrantRequest::new(self.last_lease, grant.ttl))
+                    .map(Into::into)
+            }
+            Request::LeaseRevoke(revoke) => {
+                self.revoke(revoke.id);
+                Ok(LeaseRevokeResponse::default().into())
+            }
+            Request::LeaseTimeToLive(asked) => {
+                let (id, ttl) = (asked.id, self.store.lease(asked.id).unwrap_or(-1));
+                Ok(LeaseTimeToLiveResponse { id, ttl, granted_ttl: ttl, ..<_>::default() }.into())
+            }
+            Request::LeaseLeases(_) if !self.may_read(user, b"") => Err(Error::PermissionDenied),
+            Request::LeaseLeases(_) => {
+                let leases = self.leases().into_iter().map(|id| LeaseStatus { id }).collect();
+                Ok(LeaseLeasesResponse { leases, ..<_>::default() }.into())
+            }
             other => panic!("the member of these tests does not serve {other:?}"),
         }
+    }
+
+    fn txn(&mut self, user: u64, txn: &TxnRequest) -> Result<Response, Error> {
+        let key = match txn.success.first() {
+            Some(RequestOp::Put(put)) => put.key.clone(),
+            Some(RequestOp::DeleteRange(delete)) => delete.key.clone(),
+            other => panic!("the member of these tests does not serve {other:?}"),
+        };
+        let (loss, before) = (self.loss.take(), self.get(&key));
+        let result = match self.may_read(user, &key) {
+            _ if loss == Some(Loss::Request) => Err(Error::Timeout),
+            true => self.store.txn(txn),
+            false => Err(Error::PermissionDenied),
+        };
+        let is_applied = result.as_ref().is_ok_and(|answer| answer.succeeded);
+        self.last_txn = Some(Served { is_applied, before });
+        if loss.is_some() { Err(Error::Timeout) } else { result.map(Response::Txn) }
     }
 }
 

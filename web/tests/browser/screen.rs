@@ -16,9 +16,13 @@ use crate::member::Member;
 const PATIENCE_MS: f64 = 10_000.0;
 
 #[wasm_bindgen(inline_js = "
-    export function newRoot() {
-        document.querySelector('main')?.remove();
+    export function newRoot(isAlone) {
+        if (isAlone) document.querySelectorAll('main').forEach((root) => root.remove());
         return document.body.appendChild(document.createElement('main'));
+    }
+    export function hastenTimers() {
+        const plain = (globalThis.plainTimeout ??= setTimeout);
+        globalThis.setTimeout = (run, ms = 0) => plain(run, Math.ceil(ms / 20));
     }
     export function dispatch(target, kind, type, init) {
         const options = { bubbles: true, cancelable: true, ...JSON.parse(init) };
@@ -32,9 +36,12 @@ const PATIENCE_MS: f64 = 10_000.0;
     }
 ")]
 extern "C" {
-    /// Also removes the view of a test that has failed.
+    /// With `is_alone`, also removes the views of a test that has failed.
     #[wasm_bindgen(js_name = newRoot)]
-    fn new_root() -> HtmlElement;
+    fn new_root(is_alone: bool) -> HtmlElement;
+    /// Shortens the pauses between polls. The timeouts of requests follow the clock, and stay.
+    #[wasm_bindgen(js_name = hastenTimers)]
+    fn hasten_timers();
     /// Returns false if the event's default action is prevented.
     fn dispatch(target: Option<&Element>, kind: &str, name: &str, init: &str) -> bool;
     #[wasm_bindgen(js_name = nextEvent)]
@@ -45,6 +52,7 @@ pub(crate) struct Screen {
     pub(crate) view: Mounted,
     root: HtmlElement,
     member: Rc<RefCell<Member>>,
+    user: u64,
     /// Whether the member's messages wait, as on a slow network.
     pub(crate) is_held: Cell<bool>,
     /// The texts of the browser's dialogs so far.
@@ -60,13 +68,24 @@ impl Screen {
         for (key, value) in puts {
             member.borrow_mut().put(key, value);
         }
-        let root = new_root();
+        hasten_timers();
+        Self::mount(member, 0).await
+    }
+
+    /// The section as a second user has it.
+    pub(crate) async fn beside(&self) -> Self {
+        Self::mount(self.member.clone(), 1).await
+    }
+
+    async fn mount(member: Rc<RefCell<Member>>, user: u64) -> Self {
+        let root = new_root(user == 0);
         let receiver = member.clone();
-        let send = move |session, body: Vec<u8>| receiver.borrow_mut().handle(session, &body);
+        let send = move |session, body: Vec<u8>| receiver.borrow_mut().handle(user, session, &body);
         let screen = Self {
             view: Mounted::keys(root.clone(), Box::new(send)),
             root,
             member,
+            user,
             is_held: Cell::default(),
             questions: Rc::default(),
             agrees: Rc::default(),
@@ -101,6 +120,26 @@ impl Screen {
         self.until(&format!("{key} to be {value:?}"), is_stored).await;
     }
 
+    pub(crate) async fn until_gone(&self, selector: &str) {
+        self.until(&format!("{selector} to go"), || (!self.has(selector)).then_some(())).await;
+    }
+
+    /// Passes messages until the member has none left.
+    pub(crate) async fn settle(&self) {
+        while self.pass_messages().await > 0 {}
+    }
+
+    /// Waits for the outcome of the last action, and returns its kind.
+    pub(crate) async fn outcome(&self) -> String {
+        let kind = || self.all("[data-outcome]")[0].get_attribute("data-outcome");
+        self.until("an outcome", || kind().filter(|kind| kind != "none" && kind != "pending")).await
+    }
+
+    /// All text of the view, hidden or not, with the value in its field.
+    pub(crate) fn whole_text(&self) -> String {
+        self.root.inner_html() + &self.value("#value")
+    }
+
     /// Waits for an element that has this text in it.
     pub(crate) async fn says(&self, selector: &str, text: &str) -> Element {
         let look = || self.all(selector).into_iter().find(|it| text_of(it).contains(text));
@@ -131,12 +170,23 @@ impl Screen {
     }
 
     pub(crate) async fn press(&self, name: &str) {
-        click(&self.until(&format!("the button {name}"), || self.button(name)).await);
+        match self.button(name) {
+            Some(button) => click(&button),
+            None => click(&self.until(&format!("the button {name}"), || self.button(name)).await),
+        }
+        JsFuture::from(next_event()).await.expect("a message arrives");
     }
 
     /// Clicks the element that has this text in it.
     pub(crate) async fn click(&self, selector: &str, text: &str) {
         click(&self.says(selector, text).await);
+    }
+
+    /// Clicks an element if it is there now. Returns whether it was.
+    pub(crate) async fn click_if_there(&self, selector: &str) -> bool {
+        let is_there = self.all(selector).first().map(click).is_some();
+        JsFuture::from(next_event()).await.expect("a message arrives");
+        is_there
     }
 
     /// The second click of a double click, which may land on any button.
@@ -150,6 +200,11 @@ impl Screen {
         Reflect::set(&field, &"value".into(), &text.into()).expect("set a field's value");
         dispatch(Some(&field), "InputEvent", "input", "{}");
         self.pass_messages().await;
+    }
+
+    /// The event of a field that gets the focus, which a window in the background does not send.
+    pub(crate) fn focus(&self, selector: &str) {
+        dispatch(Some(&self.all(selector)[0]), "FocusEvent", "focus", "{}");
     }
 
     /// `init` has the fields of the event, in JSON. The browser's own action does not follow.
@@ -174,12 +229,15 @@ impl Screen {
         !dispatch(None, "Event", "beforeunload", "{}")
     }
 
-    async fn pass_messages(&self) {
-        let messages = if self.is_held.get() { Vec::new() } else { self.member().take_messages() };
-        for (session, body) in messages {
-            self.view.receive(session, &body);
+    /// Returns the number of messages.
+    async fn pass_messages(&self) -> usize {
+        let messages =
+            if self.is_held.get() { Vec::new() } else { self.member().take_messages(self.user) };
+        for (session, body) in &messages {
+            self.view.receive(*session, body);
         }
         JsFuture::from(next_event()).await.expect("a message arrives");
+        messages.len()
     }
 
     fn all(&self, selector: &str) -> Vec<Element> {

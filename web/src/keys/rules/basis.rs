@@ -7,15 +7,39 @@ use api::kv::{
     TxnRequest, TxnResponse,
 };
 
-use crate::keys::rules::draft::Draft;
-
 /// The versions of an edited key. Version 0 means that the key does not exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Basis {
-    /// The last version that the user has seen.
+    /// The version that the user works from.
     pub seen: KeyValue,
     /// The newest known version.
     pub latest: KeyValue,
+    /// Whether the user has touched, copied or downloaded the value. Until then, `seen` follows the
+    /// cluster.
+    pub is_held: bool,
+}
+
+/// What a put does to the lease of its key. It never revokes or renews that lease, which other keys
+/// may share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expiry {
+    /// The key keeps its lease, if it has one.
+    Keep,
+    /// The key keeps its lease only if that has this id. With 0, the key does not expire.
+    KeepOnly(i64),
+    /// The key gets a new lease of so many seconds.
+    After(i64),
+}
+
+impl Expiry {
+    /// Whether a put leaves the lease of this version as it is.
+    pub fn keeps(self, kv: &KeyValue) -> bool {
+        match self {
+            Self::Keep => true,
+            Self::KeepOnly(lease) => kv.lease == 0 || kv.lease == lease,
+            Self::After(_) => false,
+        }
+    }
 }
 
 /// Represents a key that does not exist at a revision.
@@ -26,24 +50,25 @@ pub fn absent(key: Bytes, revision: i64) -> KeyValue {
 impl Basis {
     /// The basis of a user who has seen the newest version, `kv`.
     pub fn of(kv: KeyValue) -> Self {
-        Self { seen: kv.clone(), latest: kv }
+        Self { seen: kv.clone(), latest: kv, is_held: false }
     }
 
-    /// Handles a change of the key. Returns true if the editor's fields should show the new value,
-    /// because the user has not edited them.
-    pub fn merge(&mut self, kv: KeyValue, fields: &Draft) -> bool {
-        if kv.mod_revision <= self.latest.mod_revision {
+    /// Handles a change of the key. `typed` is the value in the editor. Returns true if the editor
+    /// should show the new value instead.
+    pub fn merge(&mut self, kv: KeyValue, typed: Option<&[u8]>) -> bool {
+        if kv.mod_revision <= self.latest.mod_revision || kv.version + self.latest.version == 0 {
             return false;
         }
-        let untouched = Draft::of(&self.seen).pair() == fields.pair();
-        let is_shown = kv.version > 0 && Draft::of(&kv).pair() == fields.pair();
+        let is_known = match (self.seen.version, kv.version) {
+            (seen, 0) => seen == 0,
+            (seen, _) => seen > 0 && kv.value == self.seen.value || typed == Some(&kv.value),
+        };
         self.latest = kv;
-        // Count the change as seen if the user has no other value, or if the key is absent again.
-        // After a deletion the fields keep the old value, so that a put restores it.
-        if untouched || is_shown || self.is_gone() && self.seen.version == 0 {
+        if !self.is_held || is_known {
             self.seen = self.latest.clone();
         }
-        untouched && !self.is_gone()
+        // After a deletion the editor keeps the old value, so that a put restores it.
+        !self.is_held && !self.is_gone()
     }
 
     /// Whether the key does not exist now.
@@ -51,16 +76,14 @@ impl Basis {
         self.latest.version == 0
     }
 
-    /// The version that another client has written since the user saw the key, if it differs from
-    /// the fields.
-    pub fn theirs(&self, value: &[u8]) -> Option<&KeyValue> {
-        let changed = self.latest.mod_revision > self.seen.mod_revision;
-        (changed && (self.is_gone() || self.latest.value != value)).then_some(&self.latest)
+    /// The newest version, if the user has not worked from it.
+    pub fn newer(&self) -> Option<&KeyValue> {
+        (self.latest.mod_revision > self.seen.mod_revision).then_some(&self.latest)
     }
 }
 
 /// A transaction that puts a key if it is unchanged since the user saw it, and otherwise reads it.
-/// Without a new lease, the key keeps the one that it has.
+/// Without a new lease, the key keeps the one that it has. The lease 0 removes that.
 pub fn put(seen: &KeyValue, value: Bytes, new_lease: Option<i64>) -> TxnRequest {
     let key = seen.key.clone();
     let exists = seen.version > 0;
@@ -118,31 +141,42 @@ mod tests {
         KeyValue { key, value, mod_revision, version, ..KeyValue::default() }
     }
 
-    fn fields(value: &str) -> Draft {
-        Draft { key: "k".into(), value: value.into(), ..Draft::default() }
+    fn held(kv: KeyValue) -> Basis {
+        Basis { is_held: true, ..Basis::of(kv) }
     }
 
     #[test]
-    fn unedited_fields_follow_the_key() {
+    fn a_key_is_followed_until_it_is_held() {
         let mut basis = Basis::of(kv("one", 2, 1));
-        assert!(basis.merge(kv("two", 3, 2), &fields("one")));
-        assert_eq!((basis.seen.mod_revision, basis.theirs(b"two")), (3, None));
+        assert!(basis.merge(kv("two", 3, 2), Some(b"one")));
+        assert_eq!((basis.seen.mod_revision, basis.newer()), (3, None));
         // The key was deleted. Its old value can be put again, as a new key.
-        assert!(!basis.merge(absent("k".into(), 4), &fields("two")));
-        assert_eq!(
-            put(&basis.seen, "two".into(), None).compare,
-            put(&kv("", 0, 0), "".into(), None).compare
-        );
+        assert!(!basis.merge(absent("k".into(), 4), Some(b"two")));
+        assert_eq!(basis.seen.version, 0);
     }
 
     #[test]
-    fn edits_are_compared_with_changes_of_others() {
-        let mut basis = Basis::of(kv("one", 2, 1));
-        assert!(!basis.merge(kv("theirs", 3, 2), &fields("mine")));
-        assert_eq!(basis.theirs(b"mine").map(|kv| kv.mod_revision), Some(3));
-        assert_eq!(basis.theirs(b"theirs"), None, "equal values must not conflict");
+    fn a_held_key_stays_at_its_version_although_its_text_is_unchanged() {
+        let mut basis = held(kv("one", 2, 1));
+        assert!(!basis.merge(kv("theirs", 3, 2), Some(b"one")));
+        assert_eq!(basis.newer().map(|kv| kv.mod_revision), Some(3));
         let unchanged = Compare::new("k", CompareResult::Equal, TargetUnion::ModRevision(2));
         assert_eq!(put(&basis.seen, "mine".into(), None).compare, [unchanged]);
+    }
+
+    #[test]
+    fn a_version_with_a_known_value_is_no_conflict() {
+        for value in ["one", "mine"] {
+            let mut basis = held(kv("one", 2, 1));
+            assert!(!basis.merge(kv(value, 3, 2), Some(b"mine")));
+            assert_eq!((basis.seen.mod_revision, basis.newer()), (3, None));
+        }
+    }
+
+    #[test]
+    fn a_restored_version_keeps_only_its_own_lease() {
+        let leased = KeyValue { lease: 7, ..kv("", 2, 1) };
+        assert_eq!([0, 6, 7].map(|id| Expiry::KeepOnly(id).keeps(&leased)), [false, false, true]);
     }
 
     #[test]

@@ -14,7 +14,7 @@ pub fn text(value: &[u8]) -> Option<String> {
     let mut pretty = is_hard_to_read.then(|| json::pretty(text))??;
     if let Some((end, _)) = pretty.match_indices('\n').nth(LINES_MAX - 1) {
         pretty.truncate(end);
-        pretty += "\n… Format JSON shows the rest.";
+        pretty += "\n… Download saves the rest.";
     }
     Some(pretty)
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use api::Bytes;
 use api::watch::Event;
 
+use crate::keys::rules::listing;
 use crate::shared::rules::text;
 
 /// The most deletions that are kept. Older ones make room for newer ones.
@@ -36,10 +37,8 @@ impl Deletions {
 
     /// The last deletion of each key that contains a text in any case, the newest first.
     pub fn matching(&self, search: &str) -> Vec<(Bytes, i64)> {
-        // Letter by letter, because the lower case of a word's last sigma is another one.
-        let lower = |text: &str| -> String { text.chars().flat_map(char::to_lowercase).collect() };
-        let (search, mut seen) = (lower(search), BTreeSet::new());
-        let contains = |key: &[u8]| lower(&String::from_utf8_lossy(key)).contains(&search);
+        let (search, mut seen) = (listing::lower(search), BTreeSet::new());
+        let contains = |key: &[u8]| listing::contains(key, &search);
         let newest_first = self.all.iter().rev();
         newest_first.filter(|(key, _)| contains(key) && seen.insert(key)).cloned().collect()
     }

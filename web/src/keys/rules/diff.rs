@@ -3,12 +3,17 @@
 use similar::DiffTag;
 use similar::algorithms::{Capture, Replace, myers};
 
-use crate::keys::rules::json;
+use crate::keys::rules::{highlight, json};
 use crate::shared::rules::bytes;
 
 /// The maximum number of lines per side for a line-by-line comparison, which may take quadratic
 /// time. Beyond it, all lines are shown as replaced.
 const LINES_MAX: usize = 1000;
+
+/// The most rows of a comparison, and characters of a line, that are shown. A browser needs long to
+/// lay out many more.
+const ROWS_MAX: usize = 3000;
+const LINE_CHARS_MAX: usize = 20_000;
 
 /// The number of equal lines around a difference.
 const CONTEXT_LINES: usize = 2;
@@ -49,6 +54,47 @@ pub fn diff(old: &[u8], new: &[u8]) -> Vec<Line> {
         .extend(diff_lines(&old_rest[..old_rest.len() - tail], &new_rest[..new_rest.len() - tail]));
     lines.extend(old[old.len() - tail..].iter().map(same));
     collapse(lines)
+}
+
+/// A comparison as the rows of an HTML table, with the old lines on the left.
+pub fn html(lines: &[Line]) -> String {
+    let cell = |line: Option<&Line>| match line {
+        Some(Line::Same(text)) => format!("<td>{}", shortened(text)),
+        Some(Line::Old(text)) => format!("<td class=old>{}", shortened(text)),
+        Some(Line::New(text)) => format!("<td class=new>{}", shortened(text)),
+        _ => "<td class=gap>".into(),
+    };
+    let is_change = |line: &Line| matches!(line, Line::Old(_) | Line::New(_));
+    let mut html = String::new();
+    let mut room = ROWS_MAX;
+    for run in lines.chunk_by(|a, b| is_change(a) && is_change(b)) {
+        let (left, right) = match run {
+            [Line::Collapsed(count)] => {
+                let plural = if *count == 1 { "" } else { "s" };
+                html += &format!("<tr><td class=equal colspan=2>{count} equal line{plural}");
+                continue;
+            }
+            [Line::Same(_)] => (run, run),
+            _ => run.split_at(run.iter().take_while(|line| matches!(line, Line::Old(_))).count()),
+        };
+        for row in 0..left.len().max(right.len()) {
+            if room == 0 {
+                return html + "<tr><td class=equal colspan=2>The rest is not shown.";
+            }
+            room -= 1;
+            html += &format!("<tr>{}{}", cell(left.get(row)), cell(right.get(row)));
+        }
+    }
+    html
+}
+
+fn shortened(line: &str) -> String {
+    match line.char_indices().nth(LINE_CHARS_MAX) {
+        Some((cut, _)) => {
+            highlight::escaped(&line[..cut]) + " … The rest of this line is not shown."
+        }
+        None => highlight::escaped(line),
+    }
 }
 
 fn diff_lines(old: &[&str], new: &[&str]) -> Vec<Line> {
@@ -123,6 +169,22 @@ mod tests {
         let same = r#"|2 equal"#;
         let shown = drawn(r#"{"a":1,"b":2,"c":3,"d":4}"#, r#"{"a":9, "b":2, "c":3, "d":4}"#);
         assert_eq!(shown, format!(" {{|-  \"a\": 1,|+  \"a\": 9,|   \"b\": 2,|   \"c\": 3,{same}"));
+    }
+
+    #[test]
+    fn changed_lines_stand_side_by_side() {
+        let rows = "<tr><td>a<td>a<tr><td class=old>&lt;b><td class=new>c\
+                    <tr><td class=gap><td class=new>d";
+        assert_eq!(html(&diff(b"a\n<b>", b"a\nc\nd")), rows);
+    }
+
+    #[test]
+    fn a_table_says_where_it_is_cut() {
+        let is_cut = |line: String, rows| html(&vec![Line::New(line); rows]).contains("not shown");
+        assert!(
+            !is_cut("x".repeat(LINE_CHARS_MAX), 1) && is_cut("x".repeat(LINE_CHARS_MAX + 1), 1)
+        );
+        assert!(!is_cut("x".into(), ROWS_MAX) && is_cut("x".into(), ROWS_MAX + 1));
     }
 
     #[test]

@@ -6,6 +6,11 @@ use api::kv::KeyValue;
 
 use crate::shared::rules::bytes;
 
+/// Escapes of more bytes than this are divided into lines, because a browser lays out a whole line
+/// at each keystroke. A backslash at the end of a line joins it with the next.
+const ONE_LINE_BYTES: usize = 16 * 1024;
+const LINE_BYTES: usize = 256;
+
 /// The contents of the form.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Draft {
@@ -32,12 +37,15 @@ pub enum Field {
     Ttl,
 }
 
+/// The error for a TTL that is not valid.
+pub const TTL_HINT: &str = "A TTL is a whole number of seconds, such as 60.";
+
 /// The seconds in the field for the time to live; `None` if it is empty.
 pub fn ttl(text: &str) -> Result<Option<i64>, DraftError> {
     match text.trim().parse() {
         _ if text.trim().is_empty() => Ok(None),
         Ok(seconds @ 1..) => Ok(Some(seconds)),
-        _ => Err((Field::Ttl, "A TTL is a whole number of seconds, such as 60.".into())),
+        _ => Err((Field::Ttl, TTL_HINT.into())),
     }
 }
 
@@ -59,7 +67,7 @@ impl Draft {
     }
 
     fn escapes(key: &[u8], value: &[u8]) -> Self {
-        Self { key: bytes::escape(key), value: bytes::escape(value), escapes: true, crlf: false }
+        Self { key: bytes::escape(key), value: escape_in_lines(value), escapes: true, crlf: false }
     }
 
     /// The bytes to put.
@@ -75,7 +83,7 @@ impl Draft {
         if !self.escapes {
             return Ok(text.replace('\n', if self.crlf { "\r\n" } else { "\n" }).into());
         }
-        bytes::unescape(text).map(Bytes::from).map_err(|error| (field, error))
+        bytes::unescape(&join_lines(text)).map(Bytes::from).map_err(|error| (field, error))
     }
 
     /// Converts both fields to text with or without escapes.
@@ -89,6 +97,34 @@ impl Draft {
             || (Field::Escapes, "These bytes are not text: only escapes show them.".into());
         Self::text(&key, &value).ok_or_else(no_text)
     }
+}
+
+/// The bytes of the key in its field.
+pub fn key(text: &str, escapes: bool) -> Option<Vec<u8>> {
+    if escapes { bytes::unescape(text).ok() } else { Some(text.into()) }
+}
+
+fn escape_in_lines(mut value: &[u8]) -> String {
+    let (mut text, is_long) = (String::new(), value.len() > ONE_LINE_BYTES);
+    while is_long && value.len() > LINE_BYTES {
+        // A character continues for up to three bytes.
+        let continued = value[LINE_BYTES..].iter().take(3).take_while(|byte| *byte >> 6 == 2);
+        let (line, rest) = value.split_at(LINE_BYTES + continued.count());
+        text += &bytes::escape(line);
+        text += "\\\n";
+        value = rest;
+    }
+    text + &bytes::escape(value)
+}
+
+fn join_lines(text: &str) -> String {
+    let mut joined = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        let backslashes = line.bytes().rev().skip(1).take_while(|byte| *byte == b'\\').count();
+        let goes_on = line.ends_with('\n') && backslashes % 2 == 1;
+        joined += if goes_on { &line[..line.len() - 2] } else { line };
+    }
+    joined
 }
 
 #[cfg(test)]
@@ -133,6 +169,17 @@ mod tests {
         assert_eq!((binary.value.as_str(), binary.escapes), (r"\\\xff", true));
         let (field, _) = binary.with_escapes(false).expect_err("the value is not text");
         assert_eq!(field, Field::Escapes);
+    }
+
+    #[test]
+    fn long_escapes_are_divided_into_lines_and_keep_their_bytes() {
+        for unit in [&b"\\"[..], b"\\\n\xff", "€\0".as_bytes(), b"\x80"] {
+            let value = Bytes::from([b"\0", &unit.repeat(ONE_LINE_BYTES)[..]].concat());
+            let draft = Draft::escapes(b"k", &value);
+            assert!(draft.value.lines().all(|line| line.len() < 5 * LINE_BYTES));
+            assert_eq!(draft.pair(), Ok(("k".into(), value)));
+        }
+        assert_eq!(join_lines("a\\\\\nb\\\nc"), "a\\\\\nbc");
     }
 
     #[test]

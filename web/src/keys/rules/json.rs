@@ -52,7 +52,7 @@ pub fn pretty(text: &str) -> Option<String> {
 }
 
 /// The length of the string at the beginning of a text, including its quotes.
-fn string_length(text: &str) -> usize {
+pub fn string_length(text: &str) -> usize {
     let mut escaped = false;
     for (at, byte) in text.bytes().enumerate().skip(1) {
         match byte {

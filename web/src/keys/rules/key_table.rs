@@ -22,6 +22,9 @@ use crate::keys::rules::tree::{Meta, Row, RowKind};
 use crate::page::rules::outcome::Answered;
 use crate::shared::rules::text;
 
+/// The most folders whose state is remembered.
+const FOLDERS_MAX: usize = 1000;
+
 /// The table's state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyTable {
@@ -32,6 +35,8 @@ pub struct KeyTable {
     search: String,
     /// Whether the search includes values.
     in_values: bool,
+    /// The folders that were opened or closed. They stay so when the keys are read again.
+    folders: Vec<(Bytes, bool)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -99,6 +104,7 @@ impl Default for KeyTable {
             error: None,
             search: String::new(),
             in_values: false,
+            folders: Vec::new(),
         }
     }
 }
@@ -126,6 +132,33 @@ impl KeyTable {
         listing.set_search(&self.search, self.in_values);
         self.shown = Some(Shown { scope, listing, answered });
         self.error = None;
+        self.restore_folders();
+    }
+
+    /// Opens or closes a folder.
+    pub fn fold(&mut self, folder: &[u8], open: bool) {
+        self.folders.retain(|(known, _)| known != folder);
+        self.folders.push((Bytes::copy_from_slice(folder), open));
+        let excess = self.folders.len().saturating_sub(FOLDERS_MAX);
+        drop(self.folders.drain(..excess));
+        if let Some(listing) = self.listing_mut() {
+            listing.tree_mut().open(folder, open);
+        }
+    }
+
+    /// Opens the folders around a key, also if that is not read yet.
+    pub fn reveal(&mut self, key: &[u8]) {
+        for end in (0..key.len()).filter(|end| key[*end] == b'/').take(FOLDERS_MAX) {
+            self.fold(&key[..=end], true);
+        }
+    }
+
+    /// Applies the remembered state of the folders. The results of a search start open.
+    fn restore_folders(&mut self) {
+        if let Some(shown) = self.shown.as_mut().filter(|_| self.search.is_empty()) {
+            let tree = shown.listing.tree_mut();
+            self.folders.iter().for_each(|(folder, open)| tree.open(folder, *open));
+        }
     }
 
     /// Records a failed read. Rows of the same scope stay, because they are still correct.
@@ -144,6 +177,7 @@ impl KeyTable {
             shown.listing.add_part(kvs, next);
             self.error = None;
         }
+        self.restore_folders();
     }
 
     /// Filters the keys by a text, and optionally by their values.
@@ -152,6 +186,7 @@ impl KeyTable {
         if let Some(shown) = &mut self.shown {
             shown.listing.set_search(text, in_values);
         }
+        self.restore_folders();
     }
 
     /// Applies the events of a watch.
@@ -240,6 +275,19 @@ impl KeyTable {
         }
     }
 
+    /// The prefix whose keys can be deleted together, and their number: the folder with this id, or
+    /// else the prefix of the table. There is none while the rows are not all that it covers.
+    pub fn deletable(&self, id: Option<&[u8]>) -> Option<(Bytes, usize)> {
+        let Shown { scope, listing, .. } = self.shown.as_ref()?;
+        let prefix = Bytes::copy_from_slice(scope.prefix.as_bytes());
+        let row = id.and_then(|id| listing.tree().window(self.position(id)?, 1).pop());
+        match row.filter(|row| row.key.starts_with(&prefix)) {
+            _ if listing.is_search() || !self.is_latest() || !self.matches_request() => None,
+            Some(Row { key, kind: RowKind::Folder { keys, .. }, .. }) => Some((key, keys)),
+            _ => Some((prefix, listing.count().1)).filter(|(it, keys)| !it.is_empty() && *keys > 0),
+        }
+    }
+
     /// The metadata of a key's newest version, if the key is listed.
     pub fn meta(&self, key: &[u8]) -> Option<Meta> {
         self.listing().filter(|_| self.is_latest())?.meta(key)
@@ -270,6 +318,7 @@ impl KeyTable {
             }
             None if !is_reachable => behind("No member is reachable, so changes are not seen."),
             None if !has_leader => behind("There is no leader, so newer changes may be missing."),
+            None if self.error.is_some() => behind("They could not be read again."),
             None => {
                 (Freshness::Live, format!("{keys}, live since revision {}.", answered.revision))
             }
@@ -309,9 +358,9 @@ impl KeyTable {
             }
             (true, ..) => "No key contains this. Deleted keys have a list of their own.",
             (false, Some(_), true) => "There were no keys then.",
-            (false, Some(_), false) => "No key started with this prefix then.",
+            (false, Some(_), false) => "No key had this prefix then.",
             (false, None, true) => "There are no keys yet. Put the first one.",
-            (false, None, false) => "No key starts with this prefix.",
+            (false, None, false) => "No key has this prefix.",
         })
     }
 }
@@ -367,7 +416,7 @@ mod tests {
         assert_eq!((caption_of(&table).as_deref(), table.is_latest()), (Some(past), false));
         assert!(table.is_outdated());
         table.show(scope("key", ""), page(&["key1"], false), answered());
-        let live = "Keys that start with “key”, live since revision 9.";
+        let live = "Keys with the prefix “key”, live since revision 9.";
         assert_eq!((caption_of(&table).as_deref(), table.is_latest()), (Some(live), true));
         assert!(table.matches_request() && !table.is_outdated());
     }
@@ -417,6 +466,33 @@ mod tests {
             assert_eq!(caption.kind, Freshness::Behind);
             assert!(caption.text.starts_with("All keys as of revision 12."), "{}", caption.text);
         }
+    }
+
+    #[test]
+    fn folders_stay_open_when_their_keys_arrive_later_or_are_read_again() {
+        let mut table = KeyTable::default();
+        table.reveal(b"b/c/d");
+        for _ in 0..2 {
+            let many = RangeResponse { count: 1000, ..page(&["a"], true) };
+            table.show(Scope::default(), many, answered());
+            table.add_part(page(&["b/c/d", "e/f"], false).kvs, None);
+            assert_eq!((table.position(b"b/c/d\0"), table.position(b"e/f\0")), (Some(3), None));
+        }
+    }
+
+    #[test]
+    fn only_keys_that_the_tree_shows_are_offered_for_deletion() {
+        let mut table = table(scope("", ""));
+        table.show(scope("", ""), page(&["a/b1", "a/b2", "a/c"], false), answered());
+        assert_eq!(
+            (table.deletable(Some(b"a/")), table.deletable(None)),
+            (Some(("a/".into(), 3)), None)
+        );
+        table.set_scope(Ok(scope("a/b", "")));
+        table.show(scope("a/b", ""), page(&["a/b1", "a/b2"], false), answered());
+        assert_eq!(table.deletable(Some(b"a/")), Some(("a/b".into(), 2)));
+        table.set_search("1", false);
+        assert_eq!(table.deletable(Some(b"a/")), None);
     }
 
     #[test]

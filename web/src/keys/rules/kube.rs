@@ -19,6 +19,10 @@ pub const RAW_WRITE: &str = "Writing an object’s key bypasses the API server: 
 /// Says what becomes of objects that the page has not decoded, if they were being deleted.
 pub const IF_TERMINATING: &str = "Kubernetes deletes an object again if it is marked for deletion.";
 
+/// Explains the harm that editing the bytes of an object can do.
+pub const RAW_EDIT: &str = "You are editing the stored bytes of a Kubernetes object. Nothing \
+    checks them, and in protobuf a text of another length breaks the object.";
+
 /// Whether a value begins as an object in protobuf does.
 pub fn is_protobuf(value: &[u8]) -> bool {
     value.starts_with(PROTOBUF)

@@ -198,7 +198,7 @@ impl Listing {
     /// Filters the keys by a text, ignoring case; an empty text shows all keys. With `in_values`,
     /// [`add_value_matches`](Self::add_value_matches) adds the keys whose values contain the text.
     pub fn set_search(&mut self, text: &str, in_values: bool) {
-        let text = text.to_ascii_lowercase();
+        let text = lower(text);
         self.search = None;
         if !text.is_empty() {
             let mut found = Tree::new(true);
@@ -261,8 +261,17 @@ impl Listing {
     }
 }
 
-/// Whether bytes contain a text, ignoring case. The text must be in lower case.
-fn contains(haystack: &[u8], text: &str) -> bool {
+/// A text in lower case.
+pub fn lower(text: &str) -> String {
+    // Convert letter by letter, because the lower case of a word's last sigma is another one.
+    text.chars().flat_map(char::to_lowercase).collect()
+}
+
+/// Whether bytes contain a text, ignoring case. The text must be in [`lower`] case.
+pub fn contains(haystack: &[u8], text: &str) -> bool {
+    if !text.is_ascii() {
+        return !haystack.is_ascii() && lower(&String::from_utf8_lossy(haystack)).contains(text);
+    }
     let text = text.as_bytes();
     let Some((first, rest)) = text.split_first() else { return true };
     haystack.len() >= text.len()
@@ -320,6 +329,13 @@ mod tests {
         assert_eq!((keys(&listing), listing.count()), (vec!["surname".into()], (4, 4)));
         listing.set_search("", false);
         assert_eq!(keys(&listing), ["app/port", "other", "surname", "x"]);
+    }
+
+    #[test]
+    fn a_search_ignores_the_case_of_any_letter() {
+        let mut listing = first(&["grün", "GRÜSSE", "grun"], 3, 3);
+        listing.set_search("Ü", false);
+        assert_eq!(keys(&listing), ["GRÜSSE", "grün"]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The scope of a read: keys with a prefix, now or at a past revision.
 
+use api::auth::{Permission, PermissionType};
 use api::kv::RangeRequest;
 use api::watch::WatchCreateRequest;
 use api::{Bytes, prefix_end};
@@ -67,7 +68,7 @@ impl Scope {
         if self.prefix.is_empty() {
             "all keys".into()
         } else {
-            format!("keys that start with “{}”", text::short(&self.prefix))
+            format!("keys with the prefix “{}”", text::short(&self.prefix))
         }
     }
 
@@ -79,6 +80,14 @@ impl Scope {
 }
 
 const HINT: &str = "enter a positive integer, or nothing for the latest.";
+
+/// The prefix whose keys a permission lets its user read, if it is one for a prefix.
+pub fn readable_prefix(permission: &Permission) -> Option<String> {
+    let Permission { key, range_end, .. } = permission;
+    let is_prefix = !key.is_empty() && prefix_end(key) == range_end;
+    let may_read = permission.perm_type() != PermissionType::Write;
+    str::from_utf8(key).ok().filter(|_| is_prefix && may_read).map(String::from)
+}
 
 #[cfg(test)]
 mod tests {
@@ -106,7 +115,7 @@ mod tests {
     #[test]
     fn a_scope_is_described() {
         let scope = Scope::parse("key/", "4", false).expect("the scope is valid");
-        assert_eq!(scope.describe_read(), "Read keys that start with “key/” at revision 4");
+        assert_eq!(scope.describe_read(), "Read keys with the prefix “key/” at revision 4");
         assert_eq!(Scope::default().describe_read(), "Read all keys");
         assert_eq!(Scope::default().start(), Bytes::from_static(&[0]));
     }

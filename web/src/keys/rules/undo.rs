@@ -1,86 +1,67 @@
-//! Builds the transactions that undo a change made from this page.
+//! Builds the transactions that restore keys which this page has deleted.
 
 use api::Bytes;
-use api::kv::{
-    Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RequestOp,
-    TargetUnion, TxnRequest,
-};
-use api::limits::TXN_OPS;
+use api::kv::{Compare, CompareResult, KeyValue, PutRequest, RequestOp, TargetUnion, TxnRequest};
 
 use crate::data::rules::import;
+use crate::shared::rules::{bytes, text};
 
 /// How many individually deleted keys are remembered for undo.
 pub const DELETED_KEYS_MAX: usize = 20;
 
-/// The number of keys that are read in one transaction.
-pub const READS_PER_TXN: usize = TXN_OPS;
+/// The number of skipped keys that are named.
+const NAMED_KEYS_MAX: usize = 5;
 
-/// The change that restores a key.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
-    key: Bytes,
-    /// The revision of the change to undo, or 0 if the key was deleted. If the key has changed
-    /// since, it is not restored.
-    undone_revision: i64,
-    /// The previous state of the key; `None` if it did not exist.
-    old: Option<KeyValue>,
+/// What the undo of many keys has done.
+#[derive(Clone, Debug, Default)]
+pub struct Tally {
+    /// The number of keys that are back.
+    pub restored: u64,
+    /// The keys that exist again, or whose lease has expired.
+    pub skipped: Vec<Bytes>,
 }
 
-impl Step {
-    /// Restores a deleted key.
-    pub fn restore(kv: KeyValue) -> Self {
-        Self { key: kv.key.clone(), undone_revision: 0, old: Some(kv) }
-    }
-
-    /// Undoes the put that wrote `kv`.
-    pub fn undo_put(kv: &KeyValue, old: Option<KeyValue>) -> Self {
-        Self { key: kv.key.clone(), undone_revision: kv.mod_revision, old }
-    }
-
-    fn guard(&self) -> Compare {
-        let unchanged = TargetUnion::ModRevision(self.undone_revision);
-        Compare::new(self.key.clone(), CompareResult::Equal, unchanged)
-    }
-
-    fn op(&self) -> RequestOp {
-        let key = self.key.clone();
-        match &self.old {
-            Some(KeyValue { value, lease, .. }) => RequestOp::Put(PutRequest {
-                key,
-                value: value.clone(),
-                lease: *lease,
-                ..PutRequest::default()
-            }),
-            None => {
-                RequestOp::DeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() })
-            }
+impl Tally {
+    /// The tally in sentences.
+    pub fn describe(&self) -> String {
+        let restored = format!("{} restored.", text::keys(self.restored));
+        if self.skipped.is_empty() {
+            return restored;
         }
+        let name = |key: &Bytes| text::short(&bytes::with_signs(key));
+        let names = Vec::from_iter(self.skipped.iter().take(NAMED_KEYS_MAX).map(name)).join(", ");
+        let more = if self.skipped.len() > NAMED_KEYS_MAX { ", and more" } else { "" };
+        let count = text::keys(self.skipped.len() as u64);
+        format!("{restored} {count} skipped (changed, or lease expired): {names}{more}.")
     }
 }
 
-/// A transaction that restores keys, if none of them has changed since.
-pub fn txn(steps: &[Step]) -> TxnRequest {
+/// A transaction that restores keys, if none of them exists.
+pub fn txn(pairs: &[KeyValue]) -> TxnRequest {
+    let is_absent = |kv: &KeyValue| {
+        Compare::new(kv.key.clone(), CompareResult::Equal, TargetUnion::ModRevision(0))
+    };
+    let put = |kv: &KeyValue| {
+        let KeyValue { key, value, lease, .. } = kv.clone();
+        RequestOp::Put(PutRequest { key, value, lease, ..PutRequest::default() })
+    };
     TxnRequest {
-        compare: steps.iter().map(Step::guard).collect(),
-        success: steps.iter().map(Step::op).collect(),
+        compare: pairs.iter().map(is_absent).collect(),
+        success: pairs.iter().map(put).collect(),
         failure: Vec::new(),
     }
 }
 
-/// Removes the steps of the next transaction from the list and returns them.
-pub fn next(steps: &mut Vec<Step>) -> Vec<Step> {
-    let size = |step: &Step| step.key.len() + step.old.as_ref().map_or(0, |kv| kv.value.len());
-    steps.drain(..import::batch_len(steps.iter().map(size)).max(1)).collect()
-}
-
-/// Reads each key at its revision.
-pub fn read(keys: impl Iterator<Item = (Bytes, i64)>) -> TxnRequest {
-    let read = |(key, revision)| RequestOp::Range(RangeRequest { key, revision, ..<_>::default() });
-    TxnRequest { success: keys.map(read).collect(), ..TxnRequest::default() }
+/// Removes the keys of the next transaction from the list and returns them.
+pub fn next(pairs: &mut Vec<KeyValue>) -> Vec<KeyValue> {
+    let sizes = pairs.iter().map(|kv| kv.key.len() + kv.value.len());
+    pairs.drain(..import::batch_len(sizes).max(1)).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use api::limits::TXN_OPS;
+
     use super::*;
 
     fn kv(key: &'static str) -> KeyValue {
@@ -90,7 +71,7 @@ mod tests {
 
     #[test]
     fn deleted_keys_are_restored_only_where_none_exist_now() {
-        let txn = txn(&[Step::restore(kv("k"))]);
+        let txn = txn(&[kv("k")]);
         assert_eq!(txn.compare[0].operand(), TargetUnion::ModRevision(0));
         assert_eq!((&txn.compare[0].key, &txn.failure), (&kv("k").key, &Vec::new()));
         let [RequestOp::Put(put)] = &txn.success[..] else { panic!("{txn:?}") };
@@ -98,17 +79,18 @@ mod tests {
     }
 
     #[test]
-    fn a_put_is_undone_to_the_previous_state() {
-        let steps = [Step::undo_put(&kv("new"), None), Step::undo_put(&kv("k"), Some(kv("k")))];
-        let txn = txn(&steps);
-        assert_eq!(txn.compare[1].operand(), TargetUnion::ModRevision(5));
-        assert!(matches!(&txn.success[..], [RequestOp::DeleteRange(_), RequestOp::Put(_)]));
+    fn a_tally_names_the_first_skipped_keys() {
+        let mut tally = Tally { restored: 2, skipped: vec!["k".into(); NAMED_KEYS_MAX] };
+        let text = "2 keys restored. 5 keys skipped (changed, or lease expired): k, k, k, k, k.";
+        assert_eq!(tally.describe(), text);
+        tally.skipped.push("l".into());
+        assert!(tally.describe().ends_with("k, and more."));
     }
 
     #[test]
-    fn several_steps_are_undone_in_order() {
-        let mut steps = vec![Step::restore(kv("k")); TXN_OPS + 1];
-        assert_eq!((next(&mut steps).len(), next(&mut steps).len()), (TXN_OPS, 1));
-        assert!(steps.is_empty());
+    fn many_keys_are_restored_in_several_transactions() {
+        let mut pairs = vec![kv("k"); TXN_OPS + 1];
+        assert_eq!((next(&mut pairs).len(), next(&mut pairs).len()), (TXN_OPS, 1));
+        assert!(pairs.is_empty());
     }
 }

@@ -1,33 +1,32 @@
 //! Deletes single keys, and restores them on undo.
 
-use api::Bytes;
 use api::kv::{DeleteRangeRequest, KeyValue, RequestOp, TxnRequest};
-use api::session::{Request, Response};
+use api::{Bytes, Error};
 use leptos::prelude::*;
 
-use crate::browser::time;
-use crate::keys::rules::undo::{self, Step};
-use crate::keys::rules::{basis, kube};
-use crate::page::rules::outcome::{Answered, Outcome, PendingRequest};
-use crate::page::state::connection::{Connection, TIMEOUTS};
-use crate::shared::rules::{bytes, command, text};
+use crate::keys::rules::basis::{self, Basis};
+use crate::keys::rules::kube;
+use crate::keys::rules::undo;
+use crate::keys::state::editor::{Editor, quoted};
+use crate::keys::state::write::txn;
+use crate::page::rules::outcome::{self, Outcome};
+use crate::shared::rules::command;
 
 /// The keys that were deleted on this page. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Deleted {
-    connection: Connection,
+    editor: Editor,
     /// The deleted keys that can be restored, the newest last.
     pairs: RwSignal<Vec<KeyValue>>,
-    pub(crate) outcome: RwSignal<Option<Outcome>>,
-    /// The number of completed deletions.
+    /// The number of deletions.
     pub(crate) count: RwSignal<u32>,
 }
 
 impl Deleted {
-    pub(crate) fn new(connection: Connection) -> Self {
-        let (pairs, outcome, count) =
-            (RwSignal::default(), RwSignal::default(), RwSignal::default());
-        Self { connection, pairs, outcome, count }
+    pub(crate) fn new(editor: Editor) -> Self {
+        let deleted = Self { editor, pairs: RwSignal::default(), count: RwSignal::default() };
+        editor.connection.on_replaced(move || deleted.dismiss());
+        deleted
     }
 
     /// The key that `undo` would restore.
@@ -41,82 +40,80 @@ impl Deleted {
         pairs.last().is_some_and(|kv| kube::may_be_object(&kv.key, &kv.value))
     }
 
-    /// Deletes a key if it is still as `seen`. `outcome` shows the pending request, or its failure.
-    pub(crate) fn delete(self, seen: KeyValue, outcome: RwSignal<Option<Outcome>>) {
-        let (name, key) = (name(&seen.key), seen.key.clone());
-        self.connection.command.set(command::delete(&key, false));
-        let description = format!("Delete {name}");
-        outcome.set(Some(pending_outcome(description.clone())));
+    /// Deletes the open key, if it still has the version that is shown.
+    pub(crate) fn delete(self) {
+        let Editor { connection, report, basis, .. } = self.editor;
+        let Some(Basis { seen, .. }) = basis.get_untracked() else { return };
+        let (description, key) = (format!("Delete {}", quoted(&seen.key)), seen.key.clone());
         let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { key, ..<_>::default() })];
         let request = TxnRequest { success, ..basis::put(&seen, Bytes::new(), None) };
-        self.connection.call(&request.into(), TIMEOUTS, move |answer| {
-            // Use `try_set`, because the component that owns `outcome` may be unmounted by now.
-            match answer.result {
-                Ok(Response::Txn(txn)) if !txn.succeeded => {
-                    let why = format!("{description}: not done, because the key has changed.");
-                    outcome.try_set(Some(Outcome::Failed(why)));
-                }
-                Ok(response) => {
-                    outcome.try_set(None);
-                    let answered = self.connection.answered(&response, answer.millis);
-                    self.record(format!("Deleted {name}"), seen, answered);
-                }
-                Err(error) => drop(outcome.try_set(Some(Outcome::of_write(&description, &error)))),
-            }
-        });
+        report.run(
+            description.clone(),
+            Box::pin(async move {
+                Some(match txn(connection, request).await {
+                    Ok((answer, answered)) if answer.succeeded => {
+                        connection.command.set(command::delete(&seen.key, false));
+                        let gone = basis::absent(seen.key.clone(), answered.revision);
+                        self.editor.show_change(gone.clone());
+                        // The user's own deletion is no conflict.
+                        basis.update(|basis| {
+                            if let Some(basis) = basis.as_mut().filter(|basis| basis.seen == seen) {
+                                basis.seen = gone;
+                            }
+                        });
+                        self.record(seen);
+                        answered.done(&description, "done")
+                    }
+                    Ok(_) => Outcome::Failed(format!(
+                        "{description}: not done, because the key has changed."
+                    )),
+                    Err(error) => {
+                        // An undo does no harm if the key was not deleted.
+                        if outcome::is_unknown(&error) {
+                            self.record(seen);
+                        }
+                        Outcome::of_write(&description, &error)
+                    }
+                })
+            }),
+        );
     }
 
-    fn record(self, description: String, pair: KeyValue, answered: Answered) {
+    fn record(self, pair: KeyValue) {
         self.pairs.update(|all| {
             all.push(pair);
             let excess = all.len().saturating_sub(undo::DELETED_KEYS_MAX);
             drop(all.drain(..excess));
         });
-        self.outcome.set(Some(Outcome::Done(description, answered)));
         self.count.update(|n| *n = n.wrapping_add(1));
     }
 
     /// Restores the last deleted key.
     pub(crate) fn undo(self) {
-        let busy = self.outcome.read_untracked().as_ref().is_some_and(|o| o.pending().is_some());
-        let last = self.pairs.with_untracked(|pairs| pairs.last().cloned());
-        let Some(kv) = last.filter(|_| !busy) else { return };
-        let name = name(&kv.key);
-        let description = format!("Restore {name}");
-        self.outcome.set(Some(pending_outcome(description.clone())));
-        let request = Request::Txn(undo::txn(&[Step::restore(kv.clone())]));
-        self.connection.call(&request, TIMEOUTS, move |answer| {
-            let outcome = match answer.result {
-                Ok(response) => {
-                    self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
-                    let answered = self.connection.answered(&response, answer.millis);
-                    let done = matches!(&response, Response::Txn(txn) if txn.succeeded);
-                    let skipped = format!("{name} was not restored: it exists again");
-                    let text = if done { description } else { skipped };
-                    Outcome::Done(text, answered)
-                }
-                Err(api::Error::LeaseNotFound) => {
-                    self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
-                    let why = format!("{name} was not restored: its lease has ended.");
-                    Outcome::Failed(why)
-                }
-                Err(error) => Outcome::of_write(&description, &error),
-            };
-            self.outcome.set(Some(outcome));
-        });
+        let Some(kv) = self.pairs.with_untracked(|pairs| pairs.last().cloned()) else { return };
+        let description = format!("Restore {}", quoted(&kv.key));
+        self.editor.report.run(
+            description.clone(),
+            Box::pin(async move {
+                let request = undo::txn(std::slice::from_ref(&kv));
+                let refused =
+                    |why| Outcome::Failed(format!("{description}: not done, because {why}."));
+                let outcome = match txn(self.editor.connection, request).await {
+                    Ok((answer, answered)) if answer.succeeded => {
+                        answered.done(&description, "done")
+                    }
+                    Ok(_) => refused("the key exists"),
+                    Err(Error::LeaseNotFound) => refused("its lease has ended"),
+                    Err(error) => return Some(Outcome::of_write(&description, &error)),
+                };
+                self.pairs.update(|pairs| pairs.retain(|pair| *pair != kv));
+                Some(outcome)
+            }),
+        );
     }
 
     /// Drops the deleted keys, so that they can no longer be restored.
     pub(crate) fn dismiss(self) {
         self.pairs.update(Vec::clear);
-        self.outcome.set(None);
     }
-}
-
-fn name(key: &[u8]) -> String {
-    format!("“{}”", text::short(&bytes::readable_key(key).text))
-}
-
-fn pending_outcome(description: String) -> Outcome {
-    Outcome::Pending(PendingRequest { description, sent_ms: time::now_ms() })
 }

@@ -39,12 +39,17 @@ impl DeletedKeys {
         let (is_shown, found, progress) = <_>::default();
         let (deleted, searches) = (Self { is_shown, found, progress }, StoredValue::new(0_u64));
         effect(move || {
+            follow(keys.connection.cluster);
+            keys.prefix.track();
+            deleted.is_shown.track();
+            deleted.found.set(Deletions::default());
+        });
+        effect(move || {
             deletions.track();
             follow(keys.connection.cluster);
-            keys.connection.login.user.track();
+            keys.connection.login.track_access();
             searches.update_value(|searches| *searches += 1);
             let (prefix, number) = (keys.prefix.get(), searches.get_value());
-            deleted.found.set(Deletions::default());
             if !deleted.is_shown.get() {
                 return;
             }
@@ -60,6 +65,9 @@ impl DeletedKeys {
                         deleted.progress.set(Progress::Idle);
                     }
                     Err(error) => {
+                        if keys.connection.login.is_refusal(&error) {
+                            deleted.found.set(Deletions::default());
+                        }
                         let why = format!("The history cannot be read: {}", describe_error(&error));
                         deleted.progress.set(Progress::Failed(why));
                     }

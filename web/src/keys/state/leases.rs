@@ -1,102 +1,123 @@
 //! The leases of the cluster, with their remaining TTLs.
 
-use api::Bytes;
 use api::lease::{
     LeaseGrantRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
 };
 use api::session::{Request, Response};
+use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use crate::browser::time;
-use crate::page::state::connection::Connection;
-
-const POLL_INTERVAL_MS: u32 = 1000;
+use crate::keys::state::editor::POLL_MS;
+use crate::keys::state::report::Report;
+use crate::page::rules::outcome::Outcome;
+use crate::page::state::connection::{Connection, unexpected_response};
 
 const SHOWN_MAX: usize = 50;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Lease {
-    pub(crate) id: i64,
-    /// The remaining TTL, in seconds.
-    pub(crate) left: i64,
-    pub(crate) granted: i64,
-    pub(crate) keys: Vec<Bytes>,
-}
+pub(crate) type Lease = LeaseTimeToLiveResponse;
 
 /// The list of leases. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Leases {
     connection: Connection,
-    pub(crate) all: RwSignal<Vec<Lease>>,
-    /// How many leases the cluster has, shown or not.
-    pub(crate) count: RwSignal<usize>,
-    pub(crate) error: RwSignal<Option<String>>,
+    report: Report,
+    pub(crate) shown: RwSignal<Vec<Lease>>,
+    /// What the list lacks, or why it cannot be read.
+    pub(crate) note: RwSignal<Result<String, String>>,
 }
 
 impl Leases {
     /// Reads the leases regularly, as long as they are shown.
-    pub(crate) fn start_polling(connection: Connection) -> Self {
-        let leases = Self {
-            connection,
-            all: RwSignal::default(),
-            count: RwSignal::default(),
-            error: RwSignal::default(),
-        };
-        connection.spawn(async move { while leases.poll().await.is_some() {} });
-        leases
-    }
-
-    /// Reads the leases, then sleeps for the interval. Returns `None` once the list is unmounted.
-    async fn poll(self) -> Option<()> {
-        let list =
-            self.connection.request(&Request::LeaseLeases(LeaseLeasesRequest {})).await.result;
-        let mut all = Vec::new();
-        if let Ok(Response::LeaseLeases(list)) = list {
-            self.count.try_set(list.leases.len());
-            for lease in list.leases.into_iter().take(SHOWN_MAX) {
-                let request = LeaseTimeToLiveRequest { id: lease.id, keys: true };
-                let answer =
-                    self.connection.request(&Request::LeaseTimeToLive(request)).await.result;
-                if let Ok(Response::LeaseTimeToLive(answer)) = answer
-                    && answer.ttl >= 0
-                {
-                    let (left, granted, keys) = (answer.ttl, answer.granted_ttl, answer.keys);
-                    all.push(Lease { id: lease.id, left, granted, keys });
-                }
+    pub(crate) fn start_polling(connection: Connection, report: Report) -> Self {
+        let (shown, note) = (RwSignal::default(), RwSignal::new(Ok("Reading…".into())));
+        connection.spawn(async move {
+            while !note.is_disposed() {
+                note.try_set(match read_all(connection).await {
+                    Ok((leases, count)) => {
+                        shown.try_set(leases);
+                        Ok(match count {
+                            0 => "There are no leases.".into(),
+                            1..=SHOWN_MAX => String::new(),
+                            _ => format!("The first {SHOWN_MAX} of {count} leases."),
+                        })
+                    }
+                    Err(error) => {
+                        if connection.login.is_refusal(&error) {
+                            shown.try_set(Vec::new());
+                        }
+                        Err(format!("The leases cannot be read: {}", error.text()))
+                    }
+                });
+                time::sleep(POLL_MS).await;
             }
-            // Stop if the list is unmounted: `try_set` then hands the value back.
-            if self.all.try_set(all).is_some() {
-                return None;
-            }
-        }
-        time::sleep(POLL_INTERVAL_MS).await;
-        self.all.try_with_untracked(|_| ())
+        });
+        Self { connection, report, shown, note }
     }
 
     pub(crate) fn grant(self, ttl: i64) {
-        self.send(LeaseGrantRequest::new(0, ttl).into());
+        self.send("Grant a lease".into(), LeaseGrantRequest::new(0, ttl).into(), None);
     }
 
     /// Revokes a lease, which deletes its keys, unless those differ from the `shown`.
     pub(crate) fn revoke(self, id: i64, shown: Vec<Bytes>) {
-        self.connection.spawn(async move {
-            let request = Request::LeaseTimeToLive(LeaseTimeToLiveRequest { id, keys: true });
-            let why = match self.connection.request(&request).await.result {
-                Ok(Response::LeaseTimeToLive(now)) if now.keys != shown => {
-                    "Not revoked: the lease has other keys by now.".into()
-                }
-                Ok(_) => return self.send(LeaseRevokeRequest { id }.into()),
-                Err(error) => error.text().to_string(),
-            };
-            self.error.try_set(Some(why));
-        });
+        let description = format!("Revoke the lease {id:x}");
+        self.send(description, LeaseRevokeRequest { id }.into(), Some((id, shown)));
     }
 
-    fn send(self, request: Request) {
-        self.connection.spawn(async move {
-            let result = self.connection.request(&request).await.result;
-            let why = result.err().map(|error| error.text().to_string());
-            self.error.try_set(why);
-        });
+    /// Sends a request. `guard` is a lease, and the keys that it must have.
+    fn send(self, description: String, request: Request, guard: Option<(i64, Vec<Bytes>)>) {
+        self.report.run(
+            description.clone(),
+            Box::pin(async move {
+                if let Some((id, keys)) = guard {
+                    match read(self.connection, id, true).await {
+                        Ok(now) if now.keys == keys => {}
+                        Ok(_) => {
+                            let why = format!(
+                                "{description}: not done, because it has other keys by now."
+                            );
+                            return Some(Outcome::Failed(why));
+                        }
+                        Err(error) => {
+                            return Some(Outcome::Failed(format!(
+                                "{description}: {}",
+                                error.text()
+                            )));
+                        }
+                    }
+                }
+                Some(match self.connection.request(&request).await.result {
+                    Ok(Response::LeaseGrant(lease)) => {
+                        Outcome::Done(format!("Granted the lease {:x}.", lease.id))
+                    }
+                    Ok(_) => Outcome::Done(format!("{description}: done.")),
+                    Err(error) => Outcome::of_write(&description, &error),
+                })
+            }),
+        );
+    }
+}
+
+/// Reads the first leases, and counts all.
+async fn read_all(connection: Connection) -> Result<(Vec<Lease>, usize), Error> {
+    let Response::LeaseLeases(list) =
+        connection.request(&LeaseLeasesRequest {}.into()).await.result?
+    else {
+        return Err(unexpected_response());
+    };
+    let mut leases = Vec::new();
+    for lease in list.leases.iter().take(SHOWN_MAX) {
+        leases.extend(Some(read(connection, lease.id, true).await?).filter(|lease| lease.ttl >= 0));
+    }
+    Ok((leases, list.leases.len()))
+}
+
+/// Reads the remaining TTL of a lease, which is negative once it has ended.
+pub(crate) async fn read(connection: Connection, id: i64, keys: bool) -> Result<Lease, Error> {
+    match connection.request(&LeaseTimeToLiveRequest { id, keys }.into()).await.result? {
+        Response::LeaseTimeToLive(lease) => Ok(lease),
+        _ => Err(unexpected_response()),
     }
 }

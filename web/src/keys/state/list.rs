@@ -1,7 +1,7 @@
 //! The list of keys: the user's filters, and the reads and the watch that fill the list.
 //!
 //! ```text
-//!                keys.rs              │               rows.rs
+//!                list.rs              │               rows.rs
 //!  fields ──► read ──► first keys ────┼► the others, part by part
 //!              ▲                      ├► watch ──► changes
 //!              └── compacted ─────────┼────┘
@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use api::auth::{AuthRoleGetRequest, AuthUserGetRequest};
 use api::kv::{RangeRequest, RangeResponse};
 use api::session::{Request, Response};
 use api::{Bytes, Error};
@@ -20,7 +21,7 @@ use leptos::prelude::*;
 
 use crate::browser::time;
 use crate::keys::rules::key_table::{Connectivity, KeyTable};
-use crate::keys::rules::scope::Scope;
+use crate::keys::rules::scope::{self, Scope};
 use crate::keys::state::rows::DRAW_INTERVAL_MS;
 use crate::page::rules::outcome::{Answered, PendingRequest};
 use crate::page::state::connection::{Connection, TIMEOUTS};
@@ -51,6 +52,8 @@ pub(crate) struct Keys {
     pub(crate) in_values: RwSignal<bool>,
     /// Why the search of values has not found everything: it runs, or has failed.
     pub(crate) search_note: RwSignal<Option<String>>,
+    /// The prefixes that the user may read, if the last read was refused.
+    pub(crate) readable: RwSignal<Vec<String>>,
     /// The visible rows: the index of the first one, and their number.
     pub(crate) viewport: RwSignal<(usize, usize)>,
     pub(crate) table: RwSignal<KeyTable>,
@@ -67,6 +70,8 @@ pub(crate) struct Tasks {
     /// Incremented when new rows are shown, so that answers for older rows are ignored.
     pub(crate) listing_number: u64,
     call: Option<CallId>,
+    /// Whether the list has gone to the user's only prefix. It does so once.
+    has_started_at_prefix: bool,
     pub(crate) watch: Option<WatchId>,
     /// The keys whose values are being read.
     pub(crate) values: BTreeSet<Bytes>,
@@ -88,6 +93,7 @@ impl Keys {
             search: RwSignal::default(),
             in_values: RwSignal::default(),
             search_note: RwSignal::default(),
+            readable: RwSignal::default(),
             viewport: RwSignal::default(),
             table: RwSignal::default(),
             pending: RwSignal::default(),
@@ -104,7 +110,7 @@ impl Keys {
         Connectivity { is_reachable, has_leader }
     }
 
-    fn scope(self) -> Result<Scope, String> {
+    pub(crate) fn scope(self) -> Result<Scope, String> {
         Scope::parse(
             &self.prefix.get_untracked(),
             &self.revision.get_untracked(),
@@ -127,25 +133,23 @@ impl Keys {
                 self.read();
             }
         });
-        Effect::new(move |before: Option<()>| {
+        effect(move || {
             let (text, in_values) = (self.search.get(), self.in_values.get());
-            if before.is_some() {
-                self.table.update(|table| table.set_search(&text, in_values));
-                self.search_values();
-            }
+            self.table.update(|table| table.set_search(&text, in_values));
+            self.search_values();
         });
         effect(move || {
             self.table.track();
             self.viewport.track();
             self.schedule_value_reads();
         });
-        // What was read before the first login may be more than the user may read.
-        Effect::new(move |before: Option<Option<String>>| {
-            let user = self.connection.login.user.get();
-            if before.is_some_and(|before| before != user) {
-                self.reset();
+        // A watch outlives the permission for it, so it ends here, and a new read decides.
+        Effect::new(move |before: Option<()>| {
+            self.connection.login.track_access();
+            if before.is_some() {
+                self.unwatch();
+                self.read_after(Duration::ZERO);
             }
-            user
         });
         self.connection.on_replaced(move || self.reset());
         effect(move || {
@@ -222,6 +226,7 @@ impl Keys {
 
     fn show(self, scope: Scope, part: RangeResponse, answered: Answered) {
         self.unwatch();
+        self.readable.set(Vec::new());
         self.tasks.update_value(|tasks| {
             tasks.listing_number += 1;
             tasks.values.clear();
@@ -278,9 +283,21 @@ impl Keys {
 
     /// Shows that a read has failed, and tries again if the error is temporary.
     pub(crate) fn handle_read_error(self, error: &Error) {
-        self.table.update(|table| table.failed(&describe_error(error)));
+        let login = self.connection.login;
+        if login.awaits_token(error) {
+            return self.read_after(RETRY_DELAY);
+        }
+        self.table.update(|table| {
+            if login.is_refusal(error) {
+                table.clear();
+            }
+            table.failed(&describe_error(error));
+        });
         if self.table.with_untracked(|table| !table.has_read()) {
             self.unwatch();
+        }
+        if let (Error::PermissionDenied, Some(user)) = (error, login.user.get_untracked()) {
+            self.connection.spawn(self.find_readable(user));
         }
         // Retry only if there is a leader. Otherwise `register_effects` reads again once one is
         // elected.
@@ -288,12 +305,38 @@ impl Keys {
             self.read_after(RETRY_DELAY);
         }
     }
+
+    /// Looks up the prefixes that a user may read, and starts at the only one.
+    async fn find_readable(self, name: String) {
+        let user = self.connection.request(&AuthUserGetRequest { name }.into()).await.result;
+        let Ok(Response::UserGet(user)) = user else { return };
+        let mut prefixes = Vec::new();
+        for role in user.roles {
+            let role = self.connection.request(&AuthRoleGetRequest { role }.into()).await.result;
+            let Ok(Response::RoleGet(role)) = role else { return };
+            for prefix in role.perm.iter().filter_map(scope::readable_prefix) {
+                if !prefixes.contains(&prefix) {
+                    prefixes.push(prefix);
+                }
+            }
+        }
+        if let [only] = &prefixes[..]
+            && self.prefix.read_untracked().is_empty()
+            && !self.tasks.with_value(|tasks| tasks.has_started_at_prefix)
+        {
+            self.tasks.update_value(|tasks| tasks.has_started_at_prefix = true);
+            self.prefix.set(only.clone());
+        } else if !self.table.with_untracked(KeyTable::has_read) {
+            self.readable.set(prefixes);
+        }
+    }
 }
 
 /// The error of a read of the keys with a prefix, with what the user can do.
 pub(crate) fn describe_error(error: &Error) -> String {
     let hint = match error {
-        Error::PermissionDenied => ". Enter a Prefix that you may read: Access lists yours.",
+        Error::PermissionDenied => ". Under Filters, enter a prefix that you may read.",
+        Error::UserEmpty => ". Log in to see them.",
         _ => "",
     };
     format!("{}{hint}", error.text())

@@ -22,9 +22,9 @@ const VALUE_READ_DELAY: Duration = Duration::from_millis(40);
 impl Keys {
     pub(crate) fn handle_watch_response(self, response: WatchResponse) {
         if response.canceled {
-            // The revisions that the watch needs were compacted, so the keys have to be read again.
+            // A compaction or an ended token has canceled the watch. The rows stay until a new read
+            // replaces them, or is refused.
             self.tasks.update_value(|tasks| tasks.watch = None);
-            self.table.update(KeyTable::clear);
             self.read_after(DEBOUNCE);
         } else if !response.events.is_empty() {
             self.table.update_untracked(|table| table.apply(response.events));

@@ -1,13 +1,15 @@
 //! The form that builds a transaction line by line.
 
-use api::session::{Request, Response};
 use leptos::prelude::*;
 
 use self::FieldKind::{Choice, Text};
 use crate::keys::rules::builder::{self, Fields, RESULTS, TARGETS, VERBS};
-use crate::page::state::connection::TIMEOUTS;
-use crate::page::view::context::connection;
-use crate::reactive::For;
+use crate::keys::state::editor::Editor;
+use crate::keys::state::write;
+use crate::keys::view::controls::button;
+use crate::keys::view::panel::workbench;
+use crate::page::rules::outcome::Outcome;
+use crate::reactive::{For, effect};
 use crate::shared::rules::command;
 
 /// The kind of a field: free text with a placeholder, or a drop-down list with a label.
@@ -17,7 +19,7 @@ enum FieldKind {
 }
 
 const GUARD: &[FieldKind] =
-    &[Text("key"), Choice("property", TARGETS), Choice("comparison", RESULTS), Text("")];
+    &[Text("key"), Choice("property", TARGETS), Choice("comparison", RESULTS), Text("value")];
 const OPERATION: &[FieldKind] = &[Choice("operation", VERBS), Text("key"), Text("value")];
 
 #[derive(Clone)]
@@ -26,57 +28,57 @@ struct Line {
     values: Vec<RwSignal<String>>,
 }
 
-const RUNNING: &str = "Waiting for the answer…";
-
 fn read(lines: RwSignal<Vec<Line>>) -> Vec<Fields> {
     let values = |line: &Line| line.values.iter().map(|value| value.get()).collect();
     lines.with(|lines| lines.iter().map(values).collect())
 }
 
-#[component]
-pub(crate) fn Builder() -> impl IntoView {
-    let connection = connection();
+pub(crate) fn builder() -> AnyView {
+    let Editor { connection, report, .. } = workbench().editor;
     let [guards, then, otherwise] = [(); 3].map(|()| RwSignal::new(Vec::<Line>::new()));
-    let text = RwSignal::new(Vec::<String>::new());
-    let error = RwSignal::new(None::<String>);
-    let run = move |_| {
-        if *text.read_untracked() == [RUNNING] {
-            return;
-        }
-        text.set(Vec::new());
-        error.set(None);
+    let told = RwSignal::new(Vec::<String>::new());
+    // The answer may have values, and running it again would not be a mere read.
+    effect(move || {
+        connection.login.auth_revision.track();
+        told.set(Vec::new());
+    });
+    let run = move || {
         let txn = untrack(|| builder::txn(&read(guards), &read(then), &read(otherwise)));
-        let txn = match txn {
-            Ok(txn) => txn,
-            Err(why) => return error.set(Some(why)),
-        };
-        connection.command.set(command::txn(&txn));
-        text.set(vec![RUNNING.into()]);
-        connection.call(&Request::Txn(txn), TIMEOUTS, move |answer| {
-            text.try_set(Vec::new());
-            match answer.result {
-                Ok(Response::Txn(answer)) => drop(text.try_set(builder::describe(&answer))),
-                Ok(_) => {}
-                Err(why) => drop(error.try_set(Some(format!("Transaction: {}", why.text())))),
-            }
-        });
+        report.run(
+            "Transaction".into(),
+            Box::pin(async move {
+                told.set(Vec::new());
+                let txn = match txn {
+                    Ok(txn) => txn,
+                    Err(why) => return Some(Outcome::Failed(why)),
+                };
+                let command = command::txn(&txn);
+                Some(match write::txn(connection, txn).await {
+                    Ok((answer, answered)) => {
+                        connection.command.set(command);
+                        told.set(builder::describe(&answer));
+                        let branch =
+                            if answer.succeeded { "ran “then”" } else { "ran “else”" };
+                        answered.done("Transaction", branch)
+                    }
+                    Err(error) => Outcome::of_write("Transaction", &error),
+                })
+            }),
+        );
     };
+    let item = |line: String| view! { <li>{line}</li> };
     view! {
-        <div class="builder">
+        <div class="builder rows">
             <Lines name="If" kinds=GUARD lines=guards/>
             <Lines name="Then" kinds=OPERATION lines=then/>
             <Lines name="Else" kinds=OPERATION lines=otherwise/>
-            <button type="button" class="primary" on:click=run>"Run it"</button>
-            <p class="error" role="alert">{move || error.get()}</p>
-            <div role="status">
-                <ul class="told">
-                    {move || {
-                        text.get().into_iter().map(|line| view! { <li>{line}</li> }).collect_view()
-                    }}
-                </ul>
-            </div>
+        </div>
+        <div class="actions">
+            {button("Run it", "primary", run)}
+            <ul class="told mono">{move || told.get().into_iter().map(item).collect_view()}</ul>
         </div>
     }
+    .into_any()
 }
 
 #[component]
@@ -125,11 +127,10 @@ fn Lines(
                         let fields = kinds.iter().zip(line.values.clone());
                         fields.map(|(kind, value)| field(kind, value)).collect_view()
                     }
-                    <button type="button" class="quiet" aria-label="Remove this line"
-                        on:click=move |_| remove(line.id)>"✕"</button>
+                    {button("Remove this line", "icon only cross", move || remove(line.id))}
                 </div>
             </For>
-            <button type="button" class="more" on:click=move |_| add()>"Add a line"</button>
+            {button("Add a line", "icon plus", add)}
         </fieldset>
     }
 }

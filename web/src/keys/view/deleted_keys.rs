@@ -4,8 +4,7 @@ use api::Bytes;
 use leptos::prelude::*;
 
 use crate::keys::state::deletions::DeletedKeys;
-use crate::keys::state::editor::Editor;
-use crate::keys::state::list::Keys;
+use crate::keys::view::panel::{Workbench, workbench};
 use crate::reactive::{For, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::rules::{bytes, text};
@@ -16,7 +15,7 @@ const LISTED_MAX: usize = 200;
 
 #[component]
 pub(crate) fn DeletedList(deleted_keys: DeletedKeys) -> impl IntoView {
-    let (keys, DeletedKeys { found, progress, .. }) = (expect_context::<Keys>(), deleted_keys);
+    let (keys, DeletedKeys { found, progress, .. }) = (workbench().keys, deleted_keys);
     let matching = memo(move || found.read().matching(&keys.search.read()));
     let summary = move || {
         let (count, revision) = (matching.read().len(), found.read().revision);
@@ -42,7 +41,7 @@ pub(crate) fn DeletedList(deleted_keys: DeletedKeys) -> impl IntoView {
 }
 
 fn deleted_key((key, revision): (Bytes, i64)) -> impl IntoView {
-    let (keys, editor) = (expect_context::<Keys>(), expect_context::<Editor>());
+    let Workbench { keys, editor, .. } = workbench();
     let (name, key) = (bytes::readable_key(&key).text, StoredValue::new(key));
     let exists_again = memo(move || keys.table.read().meta(&key.read_value()).is_some());
     let is_open = move || {
@@ -54,7 +53,7 @@ fn deleted_key((key, revision): (Bytes, i64)) -> impl IntoView {
         <li>
             <button type="button" data-deleted=name.clone()
                 aria-pressed=move || is_open().to_string()
-                on:click=move |_| editor.open_at(key.get_value(), Some(revision - 1), false)>
+                on:click=move |_| editor.open_at(key.get_value(), Some(revision - 1))>
                 <span class="name mono">{name.clone()}</span>
                 <span class="soft">
                     "deleted at " {revision}

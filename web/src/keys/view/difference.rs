@@ -5,16 +5,16 @@ use leptos::prelude::*;
 use leptos::task::spawn_local;
 
 use crate::browser::objects;
-use crate::keys::rules::diff::{Line, diff};
+use crate::keys::rules::diff;
 use crate::keys::rules::kube;
 use crate::reactive::effect;
 
-/// A line diff of two values. `old` and `new` label removed and added lines for screen readers.
+/// Two values side by side, under the labels `old` and `new`, with their differences marked.
 #[component]
 pub(crate) fn Difference(
     #[prop(into)] values: Signal<Option<(Bytes, Bytes)>>,
-    old: &'static str,
-    new: &'static str,
+    #[prop(into)] old: Signal<String>,
+    #[prop(into)] new: Signal<String>,
 ) -> impl IntoView {
     let shown = RwSignal::new(None);
     effect(move || {
@@ -34,21 +34,17 @@ pub(crate) fn Difference(
             }
         });
     });
-    let draw = move |line: Line| {
-        let (class, mark, text) = match line {
-            Line::Same(text) => ("same", "", text),
-            Line::Old(text) => ("old", old, text),
-            Line::New(text) => ("new", new, text),
-            Line::Collapsed(count) => ("equal", "", format!("{count} equal lines")),
-        };
-        let mark = (!mark.is_empty()).then(|| view! { <span class="unseen">{mark}": "</span> });
-        view! { <div class=class>{mark}{text}</div> }
+    let rows = move || {
+        shown.get().map_or_else(String::new, |(old, new)| diff::html(&diff::diff(&old, &new)))
     };
+    let is_equal = move || values.get().is_some_and(|(old, new)| old == new);
     view! {
-        <div class="difference mono">
-            {move || {
-                shown.get().map(|(old, new)| diff(&old, &new).into_iter().map(draw).collect_view())
-            }}
+        <div class="difference" tabindex="0">
+            <table>
+                <thead><tr><th>{move || old.get()}</th><th>{move || new.get()}</th></tr></thead>
+                <tbody inner_html=rows></tbody>
+            </table>
+            <p class="soft" hidden=move || !is_equal()>"The values are equal."</p>
         </div>
     }
 }

@@ -7,18 +7,17 @@ use client::WatchId;
 use leptos::prelude::*;
 
 use crate::keys::rules::scope::Scope;
-use crate::keys::state::editor::Editor;
-use crate::keys::state::list::Keys;
+use crate::keys::view::controls::{button, button_if, message};
+use crate::keys::view::panel::workbench;
 use crate::page::rules::outcome::cancel_error;
-use crate::page::view::context::connection;
-use crate::reactive::{For, Show};
+use crate::reactive::For;
 use crate::shared::rules::bytes;
 
 const EVENTS_MAX: usize = 300;
 
-#[component]
-pub(crate) fn Feed() -> impl IntoView {
-    let (connection, keys) = (connection(), expect_context::<Keys>());
+pub(crate) fn feed() -> AnyView {
+    let keys = workbench().keys;
+    let connection = keys.connection;
     let events = RwSignal::new(VecDeque::<Event>::new());
     let paused = RwSignal::new(false);
     // The number of events that have arrived while the list was paused.
@@ -36,7 +35,12 @@ pub(crate) fn Feed() -> impl IntoView {
             if response.compact_revision > 0 {
                 next_revision.set_value(0);
             }
-            return canceled.set(Some(cancel_error(&response).text().into()));
+            let error = cancel_error(&response);
+            connection.check_login(&error);
+            if connection.login.is_refusal(&error) {
+                events.update(VecDeque::clear);
+            }
+            return canceled.set(Some(format!("Events have stopped: {}", error.text())));
         } else if let Some(last) = response.events.last() {
             next_revision.set_value(last.kv.mod_revision + 1);
         } else if next_revision.get_value() == 0 {
@@ -62,11 +66,12 @@ pub(crate) fn Feed() -> impl IntoView {
     };
     let restart = move || {
         next_revision.set_value(0);
+        events.update(VecDeque::clear);
         resume();
     };
     Effect::new(move |before: Option<String>| {
-        // The watch may have been refused before a login or a new token.
-        connection.login.user.track();
+        // A watch outlives the permission for it, and may have been refused before a login.
+        connection.login.track_access();
         let prefix = keys.prefix.get();
         if before.as_ref() == Some(&prefix) {
             resume();
@@ -94,34 +99,29 @@ pub(crate) fn Feed() -> impl IntoView {
             <button type="button" aria-pressed=move || paused.get().to_string() on:click=toggle>
                 {text}
             </button>
-            <button type="button" class="quiet" on:click=move |_| events.update(VecDeque::clear)>
-                "Clear"
-            </button>
+            {button("Clear", "", move || events.update(VecDeque::clear))}
+            {button_if(move || canceled.read().is_some(), "Watch again", "", resume)}
         </div>
-        <Show when=move || canceled.read().is_some()>
-            <p class="error" role="alert">
-                "Events have stopped: " {canceled} " "
-                <button type="button" on:click=move |_| resume()>"Watch again"</button>
-            </p>
-        </Show>
-        <Show when=move || events.with(VecDeque::is_empty) && canceled.read().is_none()>
-            <p class="soft">"Nothing has happened since this was opened."</p>
-        </Show>
-        <ol class="feed" aria-label="Events">
-            <For
-                each=move || events.get()
-                key=|event| (event.kv.mod_revision, event.kv.key.clone())
-                let(event)
-            >
-                <EventItem event/>
-            </For>
-        </ol>
+        {message("events-error", "error strip", move || canceled.get())}
+        <div class="rows">
+            <ol class="feed" aria-label="Events">
+                <For each=move || events.get() let(event)
+                    key=|event| (event.kv.mod_revision, event.kv.key.clone())>
+                    <EventItem event/>
+                </For>
+            </ol>
+            {message("events", "empty", move || {
+                let is_quiet = events.read().is_empty() && canceled.read().is_none();
+                is_quiet.then(|| "Changes of the keys appear here as they happen.".into())
+            })}
+        </div>
     }
+    .into_any()
 }
 
 #[component]
 fn EventItem(event: Event) -> impl IntoView {
-    let editor = expect_context::<Editor>();
+    let editor = workbench().editor;
     let (operation, value) = match event.kind() {
         EventType::Put => ("put", Some(bytes::head(&event.kv.value).text)),
         EventType::Delete => ("delete", None),

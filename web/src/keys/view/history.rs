@@ -1,111 +1,163 @@
-//! The earlier versions of the key in the editor, which can be shown, compared and restored.
+//! The versions of the open key. Any two can be compared, and an old one restored.
 
 use api::kv::KeyValue;
 use leptos::prelude::*;
 
-use crate::browser::sight;
-use crate::keys::rules::draft::Draft;
 use crate::keys::rules::kube;
-use crate::keys::state::editor::Editor;
 use crate::keys::state::history::History;
+use crate::keys::view::controls::{button_if, message};
 use crate::keys::view::difference::Difference;
+use crate::keys::view::panel::{Workbench, workbench};
 use crate::reactive::{For, Show, effect, memo};
-use crate::shared::rules::bytes;
+use crate::shared::rules::{bytes, text};
+
+/// The two versions that are compared, by their revisions. Copies share the same state.
+#[derive(Clone, Copy)]
+struct Choice {
+    history: History,
+    /// The version that is picked in the list; by default the newest.
+    picked: RwSignal<i64>,
+    /// The version with which it is compared; by default the newest, or else the one before.
+    other: RwSignal<i64>,
+}
+
+impl Choice {
+    fn versions(self) -> Option<(KeyValue, Option<KeyValue>)> {
+        let all = self.history.versions.read();
+        let find = |revision| all.iter().find(|kv| kv.mod_revision == revision);
+        let picked = find(self.picked.get()).or(all.iter().find(|kv| kv.version > 0))?;
+        let mut others =
+            all.iter().filter(|kv| kv.version > 0 && kv.mod_revision != picked.mod_revision);
+        let other = find(self.other.get()).filter(|kv| *kv != picked).or(others.next());
+        Some((picked.clone(), other.cloned()))
+    }
+}
 
 #[component]
-pub(crate) fn KeyHistory(read_only: bool) -> impl IntoView {
-    let editor = expect_context::<Editor>();
+pub(crate) fn KeyHistory() -> impl IntoView {
+    let editor = workbench().editor;
     let history = History::new(editor.connection);
-    let chosen = RwSignal::new(None::<KeyValue>);
+    let choice = Choice { history, picked: RwSignal::default(), other: RwSignal::default() };
     // A key that does not exist has the revision of the read, which is no reason to read again.
     let latest = memo(move || {
         let latest = editor.basis.get()?.latest;
         Some(if latest.version == 0 { KeyValue { mod_revision: 0, ..latest } } else { latest })
     });
     effect(move || {
-        chosen.set(None);
+        editor.connection.login.track_access();
         if let Some(latest) = latest.get() {
             history.reset(latest);
         }
     });
-    let can_restore = move || {
-        !read_only && editor.past.read().is_none() && latest.get().is_some_and(|kv| kv.version > 0)
-    };
+    let compared = memo(move || choice.versions());
     let version = move |kv: KeyValue| {
-        let text = format!("r{}", kv.mod_revision);
-        let (revision, is_deletion) = (kv.mod_revision, kv.version == 0);
-        let head = if is_deletion { "deleted".into() } else { bytes::head(&kv.value).text };
-        let is_chosen = move || {
-            let shown = editor.past.get().map(|past| past.kv).or_else(|| chosen.get());
-            shown.is_some_and(|kv| kv.mod_revision == revision)
+        let revision = kv.mod_revision;
+        let about = match kube::summary(&kv.value) {
+            _ if kv.version == 0 => "deleted".into(),
+            // The kind of an object is the same in all its versions.
+            Some(_) => format!("version {}, {}", kv.version, text::size(kv.value.len() as u64)),
+            None => bytes::head(&kv.value).text,
         };
-        let choose = move |_| match untrack(can_restore) {
-            true => {
-                chosen.set(Some(kv.clone()).filter(|_| !is_chosen()));
-                sight::reveal_after_render(".editor .chosen");
-            }
-            false => editor.open_at(kv.key.clone(), Some(revision), false),
-        };
+        let is_picked =
+            move || compared.read().as_ref().is_some_and(|it| it.0.mod_revision == revision);
         view! {
             <li>
-                <button type="button" data-version=revision.to_string() disabled=is_deletion
-                    aria-pressed=move || is_chosen().to_string() on:click=choose>
-                    <span class="mono">{text}</span>
-                    <span class="value mono">{head}</span>
+                <button type="button" data-version=revision.to_string() disabled=kv.version == 0
+                    aria-pressed=move || is_picked().to_string()
+                    on:click=move |_| choice.picked.set(revision)>
+                    <span>{format!("Revision {revision}")}</span>
+                    <span class="value mono">{about}</span>
                 </button>
             </li>
         }
     };
-    let lines = Signal::derive(move || Some((chosen.get()?.value, latest.get()?.value)));
-    let restore = move |_| {
-        if let Some(old) = chosen.get_untracked().filter(|_| editor.may_discard()) {
-            editor.set_draft(Draft::of(&old));
-            editor.ttl.set(String::new());
-            // Validation cannot fail, because the key and value come from the cluster.
-            let _ = editor.put();
-        }
-    };
-    // An object of Kubernetes is restored from the box of its version, which explains how.
-    let is_object =
-        move || chosen.read().as_ref().is_some_and(|kv| kube::may_be_object(&kv.key, &kv.value));
-    let open = move |_| {
-        if let Some(old) = chosen.get_untracked() {
-            editor.open_at(old.key, Some(old.mod_revision), false);
-        }
-    };
+    let has_older =
+        move || history.end_reason.read().is_none() && !history.versions.read().is_empty();
     view! {
-        <ol class="versions">
-            <For
-                each=move || history.versions.get()
-                key=|kv| (kv.key.clone(), kv.mod_revision)
-                let(kv)
-            >
-                {version(kv)}
-            </For>
-        </ol>
-        <p class="soft">{move || history.end_reason.get()}</p>
-        <Show when=move || {
-            history.end_reason.read().is_none() && !history.versions.read().is_empty()
-        }>
-            <button type="button" class="more" on:click=move |_| history.read_older(false)>
-                "Older versions"
-            </button>
-        </Show>
-        <Show when=move || history.may_have_deletions()>
-            <button type="button" class="more" on:click=move |_| history.read_older(true)>
-                "Was it deleted before?"
-            </button>
-        </Show>
-        <Show when=move || chosen.with(Option::is_some) && can_restore()>
-            <div class="chosen">
-                <Difference values=lines old="Then" new="Now"/>
-                <div class="actions">
-                    <button type="button" data-deed="restore" hidden=is_object on:click=restore>
-                        "Restore this version"
-                    </button>
-                    <button type="button" on:click=open>"Show it"</button>
-                </div>
+        <div class="history">
+            <div class="versions">
+                <ol>
+                    <For each=move || history.versions.get() children=version
+                        key=|kv| (kv.key.clone(), kv.mod_revision)/>
+                </ol>
+                {message("history-end", "soft", move || history.end_reason.get())}
+                {button_if(has_older, "Older versions", "", move || history.read_older(false))}
+                {button_if(move || history.may_have_deletions(), "Find earlier deletions", "",
+                    move || history.read_older(true))}
             </div>
-        </Show>
+            <Show when=move || compared.read().is_some()><Comparison choice compared/></Show>
+        </div>
+    }
+}
+
+#[component]
+fn Comparison(
+    choice: Choice,
+    compared: Memo<Option<(KeyValue, Option<KeyValue>)>>,
+) -> impl IntoView {
+    let Workbench { editor, value, .. } = workbench();
+    let picked = move || compared.get().map(|(picked, _)| picked);
+    // The older version is on the left. The only one is compared with nothing.
+    let sides = move || {
+        let (picked, other) = compared.get()?;
+        let other = other.unwrap_or_default();
+        Some(if picked.mod_revision < other.mod_revision {
+            [picked, other]
+        } else {
+            [other, picked]
+        })
+    };
+    let newest = move || editor.basis.get().map(|basis| basis.latest.mod_revision);
+    let label = move |side: usize| {
+        Signal::derive(move || {
+            let Some(kv) = sides().map(|sides| sides[side].clone()).filter(|kv| kv.version > 0)
+            else {
+                return "No other version".to_owned();
+            };
+            let age = if Some(kv.mod_revision) == newest() { ", newest" } else { "" };
+            let lease =
+                if kv.lease == 0 { "no lease".into() } else { format!("lease {:x}", kv.lease) };
+            format!("Revision {}{age}, {lease}", kv.mod_revision)
+        })
+    };
+    let values = Signal::derive(move || sides().map(|[old, new]| (old.value, new.value)));
+    let options = move || {
+        let (picked, other) = compared.get()?;
+        let option = |kv: &KeyValue| {
+            let is_selected = other.as_ref().is_some_and(|it| it.mod_revision == kv.mod_revision);
+            let revision = kv.mod_revision.to_string();
+            let name = format!("revision {revision}");
+            view! { <option value=revision prop:selected=is_selected>{name}</option> }
+        };
+        let all = choice.history.versions.read();
+        let others =
+            all.iter().filter(|kv| kv.version > 0 && kv.mod_revision != picked.mod_revision);
+        Some(others.map(option).collect_view())
+    };
+    let old = move || picked().filter(|kv| Some(kv.mod_revision) != newest());
+    // An object of Kubernetes is put back from its own view, which explains how.
+    let can_restore = move || {
+        !value.is_fixed.get() && old().is_some_and(|kv| !kube::may_be_object(&kv.key, &kv.value))
+    };
+    let open = move || _ = untrack(old).map(|kv| editor.open_at(kv.key, Some(kv.mod_revision)));
+    view! {
+        <div class="chosen">
+            <div class="actions">
+                <label class="inline" hidden=move || compared.get().is_none_or(|it| it.1.is_none())>
+                    "Compare with"
+                    <select on:change=move |event| {
+                        choice.other.set(event_target_value(&event).parse().unwrap_or_default());
+                    }>{options}</select>
+                </label>
+                {button_if(move || old().is_some(), "Show it", "", open)}
+                <Show when=can_restore>
+                    <button type="button" data-deed="restore"
+                        on:click=move |_| _ = untrack(old).map(|kv| editor.restore(&kv))>
+                        {move || old().map(|kv| format!("Restore revision {}", kv.mod_revision))}
+                    </button>
+                </Show>
+            </div>
+            <Difference values old=label(0) new=label(1)/>
+        </div>
     }
 }

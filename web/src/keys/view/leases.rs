@@ -2,9 +2,12 @@
 
 use leptos::prelude::*;
 
-use crate::keys::state::editor::Editor;
+use crate::keys::rules::draft;
+use crate::keys::rules::remaining;
 use crate::keys::state::leases::{Lease, Leases};
-use crate::page::view::context::connection;
+use crate::keys::view::controls::message;
+use crate::keys::view::panel::workbench;
+use crate::page::rules::outcome::Outcome;
 use crate::reactive::{For, memo};
 use crate::shared::rules::{bytes, text};
 use crate::shared::view::confirm::ConfirmButton;
@@ -12,23 +15,20 @@ use crate::shared::view::confirm::ConfirmButton;
 /// How many keys of a lease are listed.
 const LISTED_KEYS: usize = 5;
 
-#[component]
-pub(crate) fn LeaseList() -> impl IntoView {
-    let leases = Leases::start_polling(connection());
+pub(crate) fn lease_list() -> AnyView {
+    let editor = workbench().editor;
+    let leases = Leases::start_polling(editor.connection, editor.report);
     let ttl = RwSignal::new(String::from("60"));
+    let note = move || leases.note.get().ok().filter(|note| !note.is_empty());
     let grant = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
-        match ttl.get_untracked().trim().parse() {
-            Ok(ttl @ 1..) => leases.grant(ttl),
-            _ => leases.error.set(Some("The TTL must be a positive number of seconds.".into())),
+        match draft::ttl(&ttl.read_untracked()) {
+            Ok(Some(ttl)) => leases.grant(ttl),
+            _ => editor.report.show(Some(Outcome::Failed(draft::TTL_HINT.into()))),
         }
     };
-    let more = move || {
-        let (shown, count) = (leases.all.with(Vec::len), leases.count.get());
-        (count > shown).then(|| format!("{shown} of {count} leases"))
-    };
     view! {
-        <form class="inline-form" on:submit=grant>
+        <form class="actions" on:submit=grant>
             <label class="inline">
                 "New lease of "
                 <input id="lease-ttl" type="text" inputmode="numeric" size="6" autocomplete="off"
@@ -37,29 +37,24 @@ pub(crate) fn LeaseList() -> impl IntoView {
             </label>
             <button type="submit">"Grant"</button>
         </form>
-        <p class="error" role="alert">{move || leases.error.get()}</p>
-        <ul class="leases">
-            <For
-                each=move || leases.all.get()
-                key=|lease| (lease.id, lease.keys.clone())
-                let(lease)
-            >
-                <LeaseItem lease leases/>
-            </For>
-        </ul>
-        <p class="soft">
-            {move || {
-                let none = || leases.all.with(Vec::is_empty).then(|| "There are no leases.".into());
-                more().or_else(none)
-            }}
-        </p>
+        {message("leases-error", "error strip", move || leases.note.get().err())}
+        <div class="rows">
+            <ul class="leases">
+                <For each=move || leases.shown.get() key=|lease| (lease.id, lease.keys.clone())
+                    let(lease)>
+                    <LeaseItem lease leases/>
+                </For>
+            </ul>
+            {message("leases", "empty", note)}
+        </div>
     }
+    .into_any()
 }
 
 #[component]
 fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
-    let editor = expect_context::<Editor>();
-    let Lease { id, granted, keys, .. } = lease;
+    let editor = workbench().editor;
+    let Lease { id, granted_ttl: granted, keys, .. } = lease;
     let shown = keys.clone();
     let more = keys.len().saturating_sub(LISTED_KEYS);
     let question = Some(match keys.len() {
@@ -67,8 +62,10 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
         count => format!("Revoke it, and delete {}?", text::keys(count as u64)),
     });
     let left = memo(move || {
-        leases.all.with(|all| all.iter().find(|lease| lease.id == id).map_or(0, |l| l.left))
+        leases.shown.with(|all| all.iter().find(|lease| lease.id == id).map_or(0, |l| l.ttl))
     });
+    let times =
+        move || format!("{} left of {}", remaining::text(left.get()), remaining::text(granted));
     let key = |key: api::Bytes| {
         let name = bytes::readable_key(&key).text;
         let open = move |_| editor.open(key.clone());
@@ -77,8 +74,9 @@ fn LeaseItem(lease: Lease, leases: Leases) -> impl IntoView {
     view! {
         <li data-lease=format!("{id:x}")>
             <span class="mono">{format!("{id:x}")}</span>
-            <progress max=granted.to_string() value=move || left.get().to_string()></progress>
-            <span class="number">{move || format!("{} of {granted} s", left.get())}</span>
+            <progress aria-hidden="true" max=granted.to_string()
+                value=move || left.get().to_string()></progress>
+            <span class="number">{times}</span>
             <ConfirmButton name="Revoke" question is_quiet=true
                 confirmed=move || leases.revoke(id, shown.clone())/>
             <span class="its-keys">

@@ -1,5 +1,7 @@
 //! The list of keys as a tree. It is virtualized: only visible and nearby rows are in the DOM.
 
+use std::time::Duration;
+
 use litemap::LiteMap;
 
 use api::Bytes;
@@ -10,17 +12,20 @@ use web_sys::KeyboardEvent;
 use crate::browser::visit;
 use crate::keys::rules::key_table::{KeyTable, Line};
 use crate::keys::rules::tree::RowKind;
-use crate::keys::state::editor::Editor;
+use crate::keys::state::editor::{Editor, Pane};
 use crate::keys::state::list::Keys;
-use crate::reactive::memo;
+use crate::keys::view::controls::button_if;
+use crate::keys::view::panel::{Workbench, workbench};
+use crate::reactive::{Show, effect, follow, memo};
 use crate::shared::rules::{bytes, text};
 use crate::shared::view::sorted::sorted;
 
 /// The height of a row, for a mouse and for touch.
-const ROW_PX: usize = 32;
+const ROW_PX: usize = 30;
 const TOUCH_ROW_PX: usize = 44;
 
-const DRAWN_ROWS: usize = 48;
+/// The fewest rows in the DOM. A tall window has more.
+const DRAWN_ROWS_MIN: usize = 48;
 
 /// The rows in the DOM are replaced whenever the user has scrolled by this many rows.
 const SCROLL_STEP_ROWS: usize = 8;
@@ -45,10 +50,9 @@ struct List {
 
 #[component]
 pub(crate) fn KeyList() -> impl IntoView {
-    let keys = expect_context::<Keys>();
-    let editor = expect_context::<Editor>();
+    let Workbench { keys, editor, .. } = workbench();
     let table = keys.table;
-    keys.viewport.set((0, DRAWN_ROWS));
+    keys.viewport.set((0, drawn_rows()));
     let lines = memo(move || {
         let (from, count) = keys.viewport.get();
         table.with(|table| table.lines(from, count))
@@ -58,15 +62,14 @@ pub(crate) fn KeyList() -> impl IntoView {
         editor,
         lines,
         cursor: RwSignal::default(),
-        opened: memo(move || {
-            editor.basis.with(|basis| basis.as_ref().map(|basis| basis.seen.key.clone()))
-        }),
+        opened: memo(move || editor.target().map(|(key, _)| key)),
         row_px: if visit::is_touch_device() { TOUCH_ROW_PX } else { ROW_PX },
         node: NodeRef::new(),
     };
+    list.reveal_opened();
     let ids = memo(move || lines.with(|lines| lines.keys().cloned().collect::<Vec<_>>()));
-    let window = NodeRef::<html::Div>::new();
-    let parent = move || window.get().map(|window| (*window).clone().into());
+    let drawn = NodeRef::<html::Div>::new();
+    let parent = move || drawn.get().map(|drawn| (*drawn).clone().into());
     sorted(parent, ids, move |id| view! { <Row id list/> }.into_any());
     let is_outdated = memo(move || table.with(KeyTable::is_outdated));
     let rows = memo(move || table.with(KeyTable::rows));
@@ -91,7 +94,7 @@ pub(crate) fn KeyList() -> impl IntoView {
         >
             <div style=move || format!("height: {}px", rows.get() * list.row_px)>
                 <div
-                    node_ref=window
+                    node_ref=drawn
                     style=move || format!("transform: translateY({}px)", first.get() * list.row_px)
                 ></div>
             </div>
@@ -99,15 +102,76 @@ pub(crate) fn KeyList() -> impl IntoView {
                 {move || table.with(KeyTable::empty_text)}
             </p>
         </div>
+        <BelowList list/>
     }
 }
 
+/// The number of keys, and the actions of the folder with the cursor.
+#[component]
+fn BelowList(list: List) -> impl IntoView {
+    let Workbench { keys, many, read_only, .. } = workbench();
+    let folder = memo(move || keys.table.read().deletable(list.cursor.read().as_deref()));
+    let narrower = move || {
+        let prefix = String::from_utf8(folder.get()?.0.into()).ok()?;
+        (prefix != *keys.prefix.read()).then_some(prefix)
+    };
+    let narrow = move || _ = untrack(narrower).map(|prefix| keys.prefix.set(prefix));
+    let delete = move |_| _ = folder.get_untracked().map(|(prefix, _)| many.ask(prefix));
+    view! {
+        <div class="below">
+            <p class="count" data-field="count">{move || keys.table.with(KeyTable::count)}</p>
+            {button_if(move || narrower().is_some(), "Use as prefix", "", narrow)}
+            <Show when=move || !read_only && folder.read().is_some()>
+                <button id="delete-many" type="button" class="quiet" on:click=delete
+                    title=move || folder.get().map(|(prefix, _)| shown(&prefix))>
+                    {move || Some(format!("Delete {}…", text::keys(folder.get()?.1 as u64)))}
+                </button>
+            </Show>
+        </div>
+    }
+}
+
+/// The number of rows in the DOM.
+fn drawn_rows() -> usize {
+    let height = window().inner_height().ok().and_then(|height| height.as_f64()).unwrap_or(0.0);
+    DRAWN_ROWS_MIN.max(height as usize / ROW_PX + 2 * SCROLL_STEP_ROWS)
+}
+
 impl List {
+    /// Opens the folders of each key that is opened, and scrolls to its row once that is read.
+    fn reveal_opened(self) {
+        let (table, is_sought) = (self.keys.table, RwSignal::new(false));
+        effect(move || {
+            if let Some(key) = self.opened.get() {
+                table.update(|table| table.reveal(&key));
+                self.cursor.set(Some(api::paging::key_after(&key)));
+                is_sought.set(true);
+            }
+        });
+        // A tree that is behind the other pane cannot scroll.
+        let is_in_front = memo(move || self.editor.pane.get() == Pane::Tree);
+        effect(move || {
+            table.track();
+            follow(is_in_front);
+            let Some(id) = self.cursor.get_untracked().filter(|_| is_sought.get()) else { return };
+            self.editor.connection.after(Duration::ZERO, move || {
+                let node = self.node.try_get_untracked().flatten();
+                if node.is_none_or(|node| node.client_height() == 0) {
+                    return;
+                }
+                if let Some(index) = table.read_untracked().position(&id) {
+                    is_sought.update_untracked(|is_sought| *is_sought = false);
+                    self.scroll_to_row(index);
+                }
+            });
+        });
+    }
+
     fn scrolled(self) {
         let Some(node) = self.node.get_untracked() else { return };
         let top = usize::try_from(node.scroll_top()).unwrap_or(0) / self.row_px;
         let first = (top / SCROLL_STEP_ROWS * SCROLL_STEP_ROWS).saturating_sub(SCROLL_STEP_ROWS);
-        self.keys.scrolled((first, DRAWN_ROWS));
+        self.keys.scrolled((first, drawn_rows()));
     }
 
     /// Opens or closes a folder, or opens a key.
@@ -120,11 +184,7 @@ impl List {
     }
 
     fn fold(self, line: &Line, open: bool) {
-        self.keys.table.update(|table| {
-            if let Some(listing) = table.listing_mut() {
-                listing.tree_mut().open(&line.row.key, open);
-            }
-        });
+        self.keys.table.update(|table| table.fold(&line.row.key, open));
     }
 
     fn handle_key(self, event: &KeyboardEvent) {
@@ -212,7 +272,7 @@ fn Row(id: Bytes, list: List) -> impl IntoView {
                 aria-expanded=move || folder_state().is_some_and(|(open, _)| open).to_string()
                 on:click=choose>
                 <span class="name mono"><Name name/></span>
-                <span class="keys">
+                <span class="total">
                     {move || folder_state().map(|(_, keys)| text::keys(keys as u64))}
                 </span>
             </div>

@@ -3,53 +3,49 @@
 use leptos::prelude::*;
 use web_sys::{Event, HtmlInputElement};
 
-use crate::browser::files::Download;
 use crate::browser::objects;
 use crate::data::state::opened_backup::OpenedBackup;
 use crate::keys::rules::{decoded, kube};
-use crate::keys::state::editor::Editor;
-use crate::keys::view::value::Value;
+use crate::keys::view::controls::button_if;
+use crate::keys::view::panel::{Workbench, workbench};
+use crate::keys::view::value::save;
 use crate::page::Page;
+use crate::page::rules::outcome::Outcome;
 use crate::page::state::ports::Ports;
 use crate::reactive::Show;
 use crate::shared::view::focus;
 
-/// The button that downloads what `kubectl recover` prints. `said` gets its warnings.
+/// The button that downloads what `kubectl recover` prints.
 #[component]
-pub(crate) fn YamlToApply(
-    value: Value,
-    said: RwSignal<String>,
-    #[prop(optional)] is_primary: bool,
-) -> impl IntoView {
-    let editor = expect_context::<Editor>();
+pub(crate) fn YamlToApply() -> impl IntoView {
+    let Workbench { editor, value, .. } = workbench();
     // A component test has no page.
     let ports = use_context::<Page>().map(|page| Ports::new(page, editor.connection));
     let backup = use_context::<OpenedBackup>();
-    let recover = move |_| {
+    let recover = move || {
         let Some((stored, ports)) = value.stored.get_untracked().zip(ports) else { return };
         let at = editor.past.with_untracked(|past| past.as_ref().map_or(0, |past| past.revision));
         let backup = backup.and_then(|backup| untrack(|| backup.file_name()));
-        said.set("Reading…".into());
-        editor.connection.spawn(async move {
+        let recover = async move {
             let (yaml, note) =
                 objects::manifest(&stored, at, backup, move |port| ports.serve(port)).await;
-            let (download, name) = (Download::new(), decoded::file_name(&stored.key) + ".yaml");
-            let save = || download.push_bytes(yaml.as_bytes()).and_then(|()| download.save(&name));
-            said.try_set(if yaml.is_empty() { note } else { save().err().unwrap_or(note) });
-        });
+            if yaml.is_empty() {
+                return Some(Outcome::Failed(note));
+            }
+            Some(match save(&(decoded::file_name(&stored.key) + ".yaml"), yaml.as_bytes()) {
+                Outcome::Done(_) if !note.is_empty() => Outcome::Done(note),
+                outcome => outcome,
+            })
+        };
+        editor.report.run("Make the YAML to apply".into(), Box::pin(recover));
     };
-    view! {
-        <button type="button" class:primary=is_primary hidden=move || !value.is_object.get()
-            on:click=recover>
-            "YAML to apply"
-        </button>
-    }
+    button_if(move || value.is_object.get(), "YAML to apply", "primary", recover)
 }
 
 /// Asks for the `EncryptionConfiguration`, below a value that needs one.
 #[component]
-pub(crate) fn KeyFile(value: Value) -> impl IntoView {
-    let (editor, error) = (expect_context::<Editor>(), RwSignal::new(None));
+pub(crate) fn KeyFile() -> impl IntoView {
+    let (Workbench { editor, value, .. }, error) = (workbench(), RwSignal::new(None));
     let is_needed = move || {
         let is_encrypted =
             value.stored.read().as_ref().is_some_and(|kv| kube::has_local_key(&kv.value));
@@ -66,7 +62,7 @@ pub(crate) fn KeyFile(value: Value) -> impl IntoView {
             let why = objects::use_keys(file).await.err();
             if why.is_none() {
                 value.keys.notify();
-                focus::move_to(".object");
+                focus::move_to(".entry [role=region]");
             }
             error.try_set(why.map(|why| format!("{name} cannot be used: {why}.")));
         });

@@ -1,19 +1,26 @@
-//! The value of the open key: in its readable form, and the ways to take it along.
+//! The stored value of the open key: in its readable form, and the ways to take it along.
 
-use api::Bytes;
 use api::kv::KeyValue;
 use leptos::prelude::*;
 
 use crate::browser::files::Download;
 use crate::browser::{clipboard, objects};
-use crate::keys::rules::draft::Draft;
-use crate::keys::rules::{decoded, highlight, kube};
-use crate::keys::state::editor::Editor;
-use crate::keys::view::object::{KeyFile, YamlToApply};
+use crate::keys::rules::highlight::{self, Syntax};
+use crate::keys::rules::{decoded, json, kube};
+use crate::keys::state::editor::{Editor, quoted};
+use crate::keys::view::controls::{button_if, message};
+use crate::keys::view::object::KeyFile;
+use crate::keys::view::panel::{Workbench, workbench};
+use crate::page::rules::outcome::Outcome;
 use crate::reactive::{Show, effect, follow, memo};
-use crate::shared::rules::bytes;
+use crate::shared::rules::{bytes, text};
 
-/// The key and the value in the editor's fields, and the value's readable form.
+/// A browser takes long to lay out a larger value. Only its beginning is shown until the user
+/// chooses to edit it.
+pub(crate) const LARGE_BYTES: usize = 200_000;
+const BEGINNING_BYTES: usize = 10_000;
+
+/// The stored value, and the form in which it is shown. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct Value {
     pub(crate) stored: Memo<Option<KeyValue>>,
@@ -22,103 +29,178 @@ pub(crate) struct Value {
     pub(crate) is_object: RwSignal<bool>,
     /// Whether the value belongs to Kubernetes, even if it cannot be read, or is still being read.
     pub(crate) is_of_kubernetes: RwSignal<bool>,
+    /// Whether the value is one of the past or of a backup, and so cannot be edited.
+    pub(crate) is_fixed: Memo<bool>,
+    /// Whether the readable form takes the place of the field.
+    pub(crate) is_reading: Memo<bool>,
+    /// The user's choice for `is_reading`.
+    pub(crate) chosen: RwSignal<Option<bool>>,
     /// Makes the value be read again, with new keys.
     pub(crate) keys: Trigger,
 }
 
 impl Value {
-    pub(crate) fn of(editor: Editor) -> Self {
-        // Only a stored value is decoded, so that the fields do not move while the user types.
-        let stored = memo(move || editor.shown().filter(|kv| kv.version > 0));
-        let open = memo(move || {
-            stored.get().filter(|kv| editor.key.with(|key| *key == Draft::of(kv).key))
+    pub(crate) fn of(editor: Editor, read_only: bool) -> Self {
+        let stored = Memo::new(move |before: Option<&Option<KeyValue>>| match editor.shown()? {
+            // The fields keep the value of a key that is deleted.
+            KeyValue { version: 0, key, .. } => {
+                before?.clone().filter(|kv| kv.key == key && editor.has_saved_value())
+            }
+            kv => Some(kv),
         });
-        let (decoded, is_object) = (RwSignal::new(None), RwSignal::new(false));
-        let (is_of_kubernetes, keys) = (RwSignal::new(false), Trigger::new());
-        Effect::new(move |before: Option<Option<Bytes>>| {
-            keys.track();
-            let Some(kv) = open.get().filter(|kv| kube::may_be_object(&kv.key, &kv.value)) else {
-                decoded.set(open.get().and_then(|kv| decoded::text(&kv.value)));
-                is_object.set(false);
-                is_of_kubernetes.set(false);
-                return None;
+        let (decoded, is_object, is_of_kubernetes, chosen): (
+            RwSignal<Option<String>>,
+            _,
+            _,
+            RwSignal<Option<bool>>,
+        ) = <_>::default();
+        let is_fixed = memo(move || read_only || editor.past.read().is_some());
+        let is_guarded = memo(move || {
+            let is_guarded = |kv: &KeyValue| {
+                kv.value.len() > LARGE_BYTES || kube::may_be_object(&kv.key, &kv.value)
             };
-            is_of_kubernetes.set(true);
-            let key = Some(kv.key.clone());
+            stored.read().as_ref().map(is_guarded)
+        });
+        let is_reading = memo(move || {
+            let has_preview = decoded.read().is_some();
+            is_guarded.get().is_some_and(|is_guarded| {
+                chosen.get().unwrap_or(is_fixed.get() || !editor.has_unsaved_value() && is_guarded)
+                    && (is_guarded || has_preview)
+            })
+        });
+        let name = memo(move || Some((stored.get()?.key, is_fixed.get())));
+        effect(move || {
+            follow(name);
+            // A key that the user has just put stays in its field.
+            let is_put = editor.basis.read_untracked().as_ref().is_some_and(|basis| basis.is_held);
+            chosen.set(is_put.then_some(false));
+        });
+        let keys = Trigger::new();
+        let value = Self {
+            stored,
+            decoded,
+            is_object,
+            is_of_kubernetes,
+            is_fixed,
+            is_reading,
+            chosen,
+            keys,
+        };
+        value.decode(editor);
+        value
+    }
+
+    pub(crate) fn is_editable(self) -> bool {
+        !self.is_fixed.get() && !self.is_reading.get()
+    }
+
+    /// Keeps the readable form up to date.
+    fn decode(self, editor: Editor) {
+        let Self { stored, decoded, is_object, is_of_kubernetes, .. } = self;
+        let mut last_object = None;
+        effect(move || {
+            self.keys.track();
+            let object = stored.get().filter(|kv| kube::may_be_object(&kv.key, &kv.value));
+            let before = std::mem::replace(&mut last_object, object.clone().map(|kv| kv.key));
+            is_of_kubernetes.set(object.is_some());
+            let Some(kv) = object else {
+                let small = stored.get().filter(|kv| kv.value.len() <= LARGE_BYTES);
+                decoded.set(small.and_then(|kv| decoded::text(&kv.value)));
+                return is_object.set(false);
+            };
             // A new version of the same object replaces the text in one step.
-            if before.flatten() != key {
+            if before != last_object {
                 decoded.set(Some("Reading…".into()));
                 is_object.set(false);
             }
             editor.connection.spawn(async move {
                 let text = objects::read(&kv.key, &kv.value, kv.mod_revision).await;
-                if open.try_get_untracked().flatten().as_ref() == Some(&kv) {
+                if stored.try_get_untracked().flatten().as_ref() == Some(&kv) {
                     is_object.set(text.as_ref().is_some_and(|text| text.contains("\nkind: ")));
                     is_of_kubernetes.set(text.is_some());
                     decoded.set(text.or_else(|| decoded::text(&kv.value)));
                 }
             });
-            key
         });
-        Self { stored, decoded, is_object, is_of_kubernetes, keys }
     }
 }
 
+/// The value, read-only: decoded, or as far as it is quick to show.
 #[component]
-pub(crate) fn Decoded(value: Value) -> impl IntoView {
-    let parts = move || {
-        let text = value.decoded.get().unwrap_or_default();
-        let parts =
-            if value.is_object.get() { highlight::parts(&text) } else { vec![("", &*text)] };
-        let draw = |(class, part): (&'static str, &str)| {
-            view! { <span class=class>{part.to_owned()}</span> }
+pub(crate) fn Decoded() -> impl IntoView {
+    let value = workbench().value;
+    let html = move || {
+        let text = value.decoded.get().or_else(|| {
+            let stored = value.stored.get()?.value;
+            let beginning = &stored[..stored.len().min(BEGINNING_BYTES)];
+            // The cut may have split a character.
+            let split = str::from_utf8(beginning).err().filter(|error| error.error_len().is_none());
+            let end = split.map_or(beginning.len(), |error| error.valid_up_to());
+            Some(bytes::readable_value(&beginning[..end]).text)
+        });
+        let text = text.unwrap_or_default();
+        let syntax = match json::looks_like_json(&text) {
+            true => Syntax::Json,
+            false if value.is_object.get() => Syntax::Yaml,
+            false => Syntax::Plain,
         };
-        parts.into_iter().map(draw).collect_view()
+        highlight::html(&text, syntax)
+    };
+    let cut = move || {
+        let size = value.stored.get().filter(|_| value.decoded.read().is_none())?.value.len();
+        let (part, all) = (text::size(BEGINNING_BYTES as u64), text::size(size as u64));
+        (size > BEGINNING_BYTES).then(|| format!("These are the first {part} of {all}."))
     };
     view! {
-        <Show when=move || value.decoded.read().is_some()>
-            <pre class="object mono" role="region" tabindex="0" aria-label="The object">
-                {parts}
-            </pre>
+        <Show when=move || value.is_reading.get()>
+            <div class="code coloured" role="region" tabindex="0" aria-label="The value, read-only">
+                <div class="lines object" inner_html=html></div>
+            </div>
+            {message("cut", "strip", cut)}
+            <KeyFile/>
         </Show>
-        <KeyFile value/>
     }
 }
 
-/// Buttons that copy the value as it is read, and download it as it is stored, or as `kubectl
-/// apply` takes it. The box of a past version has that last button itself.
+/// Buttons that copy the value as it is read, and download it as it is stored.
 #[component]
-pub(crate) fn TakeAlong(value: Value, is_past: Signal<bool>) -> impl IntoView {
-    let (editor, said) = (expect_context::<Editor>(), RwSignal::new(String::new()));
-    effect(move || {
-        follow(value.stored);
-        said.set(String::new());
-    });
-    let copy = move |_| {
-        let Some(KeyValue { value: stored, .. }) = value.stored.get_untracked() else { return };
+pub(crate) fn TakeAlong() -> impl IntoView {
+    let Workbench { editor, value, .. } = workbench();
+    let copy = move || {
+        let Some(KeyValue { key, value: stored, .. }) = value.stored.get_untracked() else {
+            return;
+        };
+        editor.hold();
         let plain = str::from_utf8(&stored).ok().map(String::from);
-        let (text, done) = match (plain, value.decoded.get_untracked()) {
-            (Some(text), _) => (text, "Copied."),
-            (None, Some(text)) => (text, "Copied as it is decoded."),
-            (None, None) => (bytes::escape(&stored), r"Copied with bytes as \xff."),
+        let (text, form) = match (plain, value.decoded.get_untracked()) {
+            (Some(text), _) => (text, ""),
+            (None, Some(text)) => (text, ", as it is decoded"),
+            (None, None) => (bytes::escape(&stored), r", with bytes as \xff"),
         };
         editor.connection.spawn(async move {
-            let is_copied = clipboard::copy(&text).await;
-            said.try_set(if is_copied { done } else { "The browser refuses to copy." }.into());
+            editor.report.show(Some(match clipboard::copy(&text).await {
+                true => Outcome::Done(format!("Copied the value of {}{form}.", quoted(&key))),
+                false => Outcome::Failed("The browser refuses to copy.".into()),
+            }));
         });
     };
-    let download = move |_| {
+    let download = move || {
         let Some(stored) = value.stored.get_untracked() else { return };
-        let (download, name) = (Download::new(), decoded::file_name(&stored.key));
-        let saved = download.push_bytes(&stored.value).and_then(|()| download.save(&name));
-        said.set(saved.err().unwrap_or_default());
+        editor.hold();
+        editor.report.show(Some(save(&decoded::file_name(&stored.key), &stored.value)));
     };
+    let is_stored = move || value.stored.read().is_some();
     view! {
-        <div class="take-along" hidden=move || value.stored.read().is_none()>
-            <span class="soft" role="status">{said}</span>
-            <button type="button" hidden=!clipboard::is_available() on:click=copy>"Copy"</button>
-            <button type="button" on:click=download>"Download"</button>
-            <Show when=move || !is_past.get()><YamlToApply value said/></Show>
-        </div>
+        {button_if(move || is_stored() && clipboard::is_available(), "Copy", "icon sheets", copy)}
+        {button_if(is_stored, "Download", "icon tray", download)}
+    }
+}
+
+/// Saves bytes as a download.
+pub(crate) fn save(name: &str, bytes: &[u8]) -> Outcome {
+    let download = Download::new();
+    match download.push_bytes(bytes).and_then(|()| download.save(name)) {
+        Ok(()) => Outcome::Done(format!("Downloaded as {name}.")),
+        Err(why) => Outcome::Failed(why),
     }
 }

@@ -38,10 +38,10 @@ pub struct Answered {
 pub enum Outcome {
     /// There is no answer yet.
     Pending(PendingRequest),
-    /// The request has succeeded: its description, and the member that answered.
-    Done(String, Answered),
-    /// A write got no answer, but a later read shows that it has succeeded. Holds the message.
-    Resolved(String),
+    /// The request has succeeded.
+    Done(String),
+    /// A write got no answer, and may or may not have been done.
+    Unknown(String),
     /// The request has failed, for this reason.
     Failed(String),
     /// The request has failed because the cluster was unavailable.
@@ -54,10 +54,12 @@ pub enum Outcome {
 }
 
 impl Answered {
-    /// Describes which member answered, at which revision, and how fast.
-    pub fn describe(&self) -> String {
-        let elapsed = text::millis(self.millis);
-        format!("answered by member {} at revision {} in {elapsed}", self.by, self.revision)
+    /// The outcome of the request that got this answer. `verb` says what was done.
+    pub fn done(&self, description: &str, verb: &str) -> Outcome {
+        let (Self { by, revision, .. }, elapsed) = (self, text::millis(self.millis));
+        Outcome::Done(format!(
+            "{description}: {verb} at revision {revision} (member {by}, {elapsed})."
+        ))
     }
 }
 
@@ -68,20 +70,14 @@ impl Outcome {
     }
 
     /// The description of a successful request.
-    pub fn done(&self) -> Option<String> {
-        match self {
-            Self::Done(description, answered) => {
-                Some(format!("{description}: {}.", answered.describe()))
-            }
-            Self::Resolved(text) => Some(text.clone()),
-            _ => None,
-        }
+    pub fn done(&self) -> Option<&str> {
+        if let Self::Done(text) = self { Some(text) } else { None }
     }
 
-    /// The reason of a failed request.
+    /// The reason why a request has failed, or why its outcome is unknown.
     pub fn failed(&self) -> Option<&str> {
         match self {
-            Self::Failed(why) | Self::Unavailable { why, .. } => Some(why),
+            Self::Failed(why) | Self::Unknown(why) | Self::Unavailable { why, .. } => Some(why),
             _ => None,
         }
     }
@@ -89,7 +85,9 @@ impl Outcome {
     /// The outcome of a write with an error.
     pub fn of_write(description: &str, error: &Error) -> Self {
         let why = of_failed_write(description, error);
-        if error.code() != Code::Unavailable || is_unknown(error) {
+        if is_unknown(error) {
+            return Self::Unknown(why);
+        } else if error.code() != Code::Unavailable {
             return Self::Failed(why);
         }
         let afterwards = format!("{description}: failed while the cluster was unavailable.");
@@ -143,18 +141,22 @@ pub fn resolve_put(
     current: &KeyValue,
     revision: i64,
 ) -> Outcome {
-    let changed = current.version > 0 && current.mod_revision > seen.mod_revision;
-    let why = match changed {
-        true if current.value == value => {
+    let is_changed = match current.version {
+        0 => seen.version > 0,
+        _ => current.mod_revision > seen.mod_revision,
+    };
+    let known = match is_changed {
+        true if current.version > 0 && current.value == value => {
             let description =
                 format!("{description}: it was done at revision {}", current.mod_revision);
-            return Outcome::Resolved(description + ", although no answer arrived.");
+            return Outcome::Done(description + ", although no answer arrived.");
         }
-        true => "somebody else has changed the key since",
-        false => "it was not done",
+        true => "somebody else has changed the key since, and History shows whether it was done",
+        false => "it was not done so far",
     };
-    let why = format!("{description}: {why}, as of revision {revision}.");
-    Outcome::Failed(why)
+    Outcome::Unknown(format!(
+        "{description}: no answer arrived. As of revision {revision}, {known}."
+    ))
 }
 
 /// Describes what pending requests are waiting for.
@@ -222,16 +224,15 @@ mod tests {
     #[test]
     fn an_answer_names_its_request() {
         let answered = Answered { by: "1".into(), revision: 8, millis: 36.2 };
-        let done = Outcome::Done("Put key1".into(), answered).done();
-        let text = "Put key1: answered by member 1 at revision 8 in 36.2 ms.";
-        assert_eq!(done.as_deref(), Some(text));
+        let text = "Put key1: saved at revision 8 (member 1, 36.2 ms).";
+        assert_eq!(answered.done("Put key1", "saved").done(), Some(text));
     }
 
     #[test]
     fn a_write_without_an_answer_may_have_happened() {
         let outcome = Outcome::of_write("Put k", &Error::Timeout);
         let text = "Put k: etcdserver: request timed out. It may have been done anyway.";
-        assert_eq!(outcome, Outcome::Failed(text.into()));
+        assert_eq!(outcome, Outcome::Unknown(text.into()));
         let outcome = Outcome::of_write("Put k", &Error::RequestTooLarge);
         let text = "Put k: etcdserver: request is too large";
         assert_eq!(outcome, Outcome::Failed(text.into()));
@@ -243,16 +244,11 @@ mod tests {
             let value = value.into();
             KeyValue { key: "k".into(), value, mod_revision, version: 1, ..KeyValue::default() }
         };
-        let message = |now: KeyValue| {
-            let outcome = resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
-            outcome.done().unwrap_or_else(|| outcome.failed().unwrap_or_default().to_owned())
-        };
-        assert_eq!(
-            message(kv("new", 7)),
-            "Put k: it was done at revision 7, although no answer arrived."
-        );
-        assert_eq!(message(kv("old", 4)), "Put k: it was not done, as of revision 9.");
-        let other = "Put k: somebody else has changed the key since, as of revision 9.";
-        assert_eq!(message(kv("other", 8)), other);
+        let resolve = |now: KeyValue| resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
+        let done = "Put k: it was done at revision 7, although no answer arrived.";
+        assert_eq!(resolve(kv("new", 7)), Outcome::Done(done.into()));
+        for (now, known) in [(kv("old", 4), "not done so far"), (kv("other", 8), "somebody else")] {
+            assert!(matches!(resolve(now), Outcome::Unknown(text) if text.contains(known)));
+        }
     }
 }

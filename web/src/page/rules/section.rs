@@ -57,13 +57,6 @@ pub fn keys_address(prefix: &[u8], search: &[u8]) -> String {
     format!("#/keys&prefix={}{search}", link::escaped(prefix))
 }
 
-/// The prefix and the text of a [`keys_address`].
-pub fn read_keys_address(hash: &str) -> Option<(String, String)> {
-    let rest = hash.strip_prefix("#/keys&prefix=")?;
-    let (prefix, search) = rest.split_once("&search=").unwrap_or((rest, ""));
-    link::unescaped_text(prefix).zip(link::unescaped_text(search))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -77,6 +70,7 @@ mod tests {
         assert_eq!([Section::of(""), Section::of("#join=00"), Section::of("#/x")], [None; 3]);
         let address = keys_address("a&search=ä".as_bytes(), b"/b/");
         assert_eq!(Section::of(&address), Some(Keys));
-        assert_eq!(read_keys_address(&address), Some(("a&search=ä".into(), "/b/".into())));
+        let filters = link::Filters::read(&address).expect("the address has filters");
+        assert_eq!([filters.prefix, filters.search], ["a&search=ä", "/b/"]);
     }
 }

@@ -4,12 +4,12 @@
 //! (`view::login::PerLogin`), with a [`Connection`] that is tied to it. The time before the first
 //! login counts as a part of it, unless the user would inherit watches.
 
-use api::auth::AuthenticateRequest;
+use api::auth::{AuthStatusRequest, AuthenticateRequest};
 use api::session::{Credentials, Response};
 use api::{Code, Error};
 use leptos::prelude::*;
 
-use crate::browser::{objects, storage, visit};
+use crate::browser::{objects, storage, time, visit};
 use crate::cluster::state::kept_link::KeptLink;
 use crate::keys::rules::link;
 use crate::page::rules::section::Section;
@@ -18,6 +18,9 @@ use crate::page::state::connection::{Connection, unexpected_response};
 /// The key in session storage by which a page passes its login to the next page.
 const STORAGE_KEY: &str = "kvorum-login";
 const HAND_OVER_TIME: std::time::Duration = std::time::Duration::from_secs(5);
+
+/// How often a visible page asks whether users or permissions have changed.
+const ACCESS_POLL_MS: u32 = 2000;
 
 /// The user of the page. The password stays in this page's memory, because tokens expire.
 #[derive(Clone, Copy, Default)]
@@ -30,7 +33,36 @@ pub(crate) struct Login {
     pub(crate) has_edit: RwSignal<bool>,
     /// The question that a logout asks first, if it would lose something.
     pub(crate) question: RwSignal<Option<&'static str>>,
+    /// The revision of the cluster's users and permissions; `None` while logins are off.
+    pub(crate) auth_revision: RwSignal<Option<u64>>,
     password: StoredValue<Option<String>>,
+    /// The number of the login whose token is being renewed.
+    renewing: StoredValue<Option<u32>>,
+}
+
+impl Login {
+    /// Makes the current effect run again whenever the user may be allowed to read other keys, or
+    /// has a new token.
+    pub(crate) fn track_access(self) {
+        self.user.track();
+        self.auth_revision.track();
+    }
+
+    /// Whether an error means that the user may not read something. A token that will be renewed
+    /// does not.
+    pub(crate) fn is_refusal(self, error: &Error) -> bool {
+        matches!(error, Error::PermissionDenied | Error::UserEmpty)
+            || is_stale_token(error) && self.password.read_value().is_none()
+    }
+
+    /// Whether a request has failed only for a token that is being renewed.
+    pub(crate) fn awaits_token(self, error: &Error) -> bool {
+        is_stale_token(error) && !self.is_refusal(error)
+    }
+}
+
+fn is_stale_token(error: &Error) -> bool {
+    matches!(error, Error::InvalidAuthToken | Error::AuthOldRevision)
 }
 
 impl Connection {
@@ -38,29 +70,61 @@ impl Connection {
     /// renewed with the password.
     pub(crate) fn check_login(self, error: &Error) {
         let login = self.login;
-        match error {
-            Error::UserEmpty => login.required.set(true),
-            Error::InvalidAuthToken | Error::AuthOldRevision => {
-                let user = login.user.get_untracked();
-                match user.zip(login.password.get_value()) {
-                    // Set `required` first, so that only one renewal runs. If the password is
-                    // refused, the user has to log in again.
-                    Some((user, password)) if !login.required.get_untracked() => {
-                        login.required.set(true);
-                        self.of_login().spawn(self.renew(user, password));
-                    }
-                    _ => login.required.set(true),
-                }
+        let number = Some(login.number.get_untracked());
+        match login.user.get_untracked().zip(login.password.get_value()) {
+            _ if !is_stale_token(error) && *error != Error::UserEmpty => {}
+            Some(_) if login.renewing.get_value() == number => {}
+            Some((user, password)) => {
+                login.renewing.set_value(number);
+                self.of_login().spawn(self.renew(user, password));
             }
-            _ => {}
+            None => login.required.set(true),
         }
     }
 
+    /// Renews the token. After an outage, the next request that is refused tries again.
     async fn renew(self, user: String, password: String) {
+        let login = self.login;
         let is_refused = self.authenticate(user, password).await == Err(Error::AuthFailed);
-        let Login { question, has_edit, .. } = self.login;
-        if is_refused && question.get_untracked().is_none() && !has_edit.get_untracked() {
-            self.log_out();
+        login.renewing.set_value(None);
+        if is_refused {
+            login.password.set_value(None);
+            login.required.set(true);
+            match login.question.get_untracked().is_none() && !login.has_edit.get_untracked() {
+                true => self.log_out(),
+                false => login.user.notify(),
+            }
+        }
+    }
+
+    /// Follows the cluster's `AuthStatus` while the page is visible. This is the only way to learn
+    /// of a lost permission, because a watch outlives it.
+    pub(crate) fn poll_access(self) {
+        self.spawn(async move {
+            loop {
+                if !document().hidden()
+                    && self.has_leader.get_untracked()
+                    && self.route().is_some()
+                    && let Ok(Response::AuthStatus(status)) =
+                        self.request(&AuthStatusRequest {}.into()).await.result
+                {
+                    self.set_auth_revision(status.enabled.then_some(status.auth_revision));
+                }
+                time::sleep(ACCESS_POLL_MS).await;
+            }
+        });
+    }
+
+    fn set_auth_revision(self, revision: Option<u64>) {
+        let login = self.login;
+        // Logins may have been turned on and off again between two polls.
+        let was_asked_in_vain = revision.is_none() && login.required.get_untracked();
+        if was_asked_in_vain {
+            login.required.set(false);
+        }
+        if was_asked_in_vain || login.auth_revision.get_untracked() != revision {
+            login.auth_revision.set(revision);
+            self.reroutes.update(|n| *n = n.wrapping_add(1));
         }
     }
 
@@ -135,8 +199,8 @@ impl Connection {
     /// Logs the user out, and ends all that the login has begun.
     pub(crate) fn log_out(self) {
         KeptLink::forget();
-        // The address may name the key that was open.
-        if link::read(&visit::hash()).is_some() {
+        // The address may name the key that was open, a prefix and a search.
+        if link::Filters::read(&visit::hash()).is_some() {
             visit::set_hash(&Section::Keys.address());
         }
         self.end_login();

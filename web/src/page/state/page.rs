@@ -116,6 +116,7 @@ impl Page {
         page.connect();
         page.check_sockets_on_wake();
         page.alarms.watch();
+        connection.poll_access();
         if source.runs_members() {
             page.archive_folder.reload();
             page.join_tabs();

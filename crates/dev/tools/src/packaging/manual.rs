@@ -16,6 +16,9 @@ pub(crate) const INDEX: &str = "docs/README.md";
 /// The start page of the manual.
 const START_PAGE: &str = "docs/tutorial.md";
 
+/// The pictures that pages show. They have the same paths on the site.
+const PICTURES: [&str; 1] = ["docs/keys.png"];
+
 /// The source of the npm package's README.
 const PACKAGE_README: &str = "worker/package/README.md";
 
@@ -44,6 +47,10 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
     let parts = contents(&read(INDEX)?);
     let paths = paths(&parts);
     ensure!(paths.contains(&START_PAGE), "{INDEX} does not list {START_PAGE}");
+    for picture in PICTURES {
+        let bytes = fs::read(root::path(picture));
+        files.insert(picture.into(), bytes.with_context(|| format!("cannot read {picture}"))?);
+    }
     for path in &paths {
         let page = render(path, &read(path)?, &paths);
         let html = template

@@ -1,0 +1,90 @@
+//! The outcome of the user's last action.
+//!
+//! One action runs at a time, so that no answer hides another. An action whose outcome is unknown
+//! no longer holds up the next.
+
+use std::pin::Pin;
+
+use leptos::prelude::*;
+
+use crate::browser::time;
+use crate::page::rules::outcome::{Outcome, PendingRequest};
+use crate::page::state::connection::Connection;
+use crate::reactive::effect;
+
+/// An action that has begun. It ends without an outcome if its result is shown elsewhere.
+pub(crate) type Action = Pin<Box<dyn Future<Output = Option<Outcome>>>>;
+
+/// The outcome of the last action. Copies share it.
+#[derive(Clone, Copy)]
+pub(crate) struct Report {
+    connection: Connection,
+    pub(crate) outcome: RwSignal<Option<Outcome>>,
+    /// The number of actions so far.
+    actions: StoredValue<u64>,
+}
+
+impl Report {
+    pub(crate) fn new(connection: Connection) -> Self {
+        let (outcome, actions) = <_>::default();
+        let report = Self { connection, outcome, actions };
+        // The reason of a failure during an outage is outdated once the cluster has a leader.
+        effect(move || {
+            if connection.has_leader.get()
+                && let Some(Outcome::Unavailable { afterwards, .. }) = outcome.get_untracked()
+            {
+                outcome.set(afterwards.map(Outcome::Failed));
+            }
+        });
+        connection.on_replaced(move || report.clear_done());
+        report
+    }
+
+    pub(crate) fn is_busy(self) -> bool {
+        matches!(*self.outcome.read_untracked(), Some(Outcome::Pending(_)))
+    }
+
+    /// Runs an action, unless another waits for its answer.
+    pub(crate) fn run(self, description: String, action: Action) {
+        if self.is_busy() {
+            return;
+        }
+        self.show(Some(pending(description)));
+        let number = self.actions.get_value();
+        self.connection.spawn(async move {
+            let outcome = action.await;
+            if self.actions.get_value() == number {
+                self.outcome.set(outcome);
+            }
+        });
+    }
+
+    /// Says how far the running action is.
+    pub(crate) fn describe(self, description: String) {
+        self.outcome.update(|outcome| {
+            if let Some(Outcome::Pending(pending)) = outcome {
+                pending.description = description;
+            }
+        });
+    }
+
+    /// Shows the outcome of an action that needs no answer, unless another waits for one.
+    pub(crate) fn show(self, outcome: Option<Outcome>) {
+        if !self.is_busy() {
+            self.actions.update_value(|actions| *actions += 1);
+            self.outcome.set(outcome);
+        }
+    }
+
+    /// Withdraws a success, which the user might take for that of a later edit.
+    pub(crate) fn clear_done(self) {
+        if matches!(*self.outcome.read_untracked(), Some(Outcome::Done(_))) {
+            self.outcome.set(None);
+        }
+    }
+}
+
+/// The outcome of a request that is sent now.
+pub(crate) fn pending(description: String) -> Outcome {
+    Outcome::Pending(PendingRequest { description, sent_ms: time::now_ms() })
+}

@@ -1,0 +1,154 @@
+//! The header of the open key: its path, its revision and its expiry.
+
+use leptos::prelude::*;
+
+use crate::browser::time;
+use crate::keys::rules::draft::Field;
+use crate::keys::rules::{link, remaining};
+use crate::keys::state::editor::{Editor, POLL_MS};
+use crate::keys::state::leases;
+use crate::keys::view::controls::{back, button_if};
+use crate::keys::view::object::YamlToApply;
+use crate::keys::view::panel::{Workbench, workbench};
+use crate::keys::view::value::TakeAlong;
+use crate::reactive::{effect, memo};
+use crate::shared::rules::text;
+use crate::shared::view::focus;
+
+#[component]
+pub(crate) fn KeyHeader() -> impl IntoView {
+    let Workbench { editor, value, deleted, read_only, .. } = workbench();
+    let delete = move || deleted.delete();
+    let name = memo(move || editor.draft.read().key.clone());
+    let is_changeable = memo(move || {
+        !value.is_fixed.get()
+            && editor
+                .basis_of_name()
+                .is_some_and(|basis| basis.seen.version > 0 && !basis.is_gone())
+    });
+    view! {
+        <div class="head">
+            <div class="title">
+                {back(editor)}
+                <input id="key" type="text" readonly=value.is_fixed autocomplete="off"
+                    spellcheck="false" autocapitalize="off" aria-label="Key"
+                    placeholder=if read_only { "Choose a key" } else { "Name of a new key" }
+                    aria-describedby="put-error" aria-invalid=move || is_invalid(editor, Field::Key)
+                    prop:value=name on:keydown=focus::on_enter("#value")
+                    on:input=move |event| {
+                        editor.edit(&mut |draft| draft.key = event_target_value(&event));
+                    }/>
+                <YamlToApply/>
+                <TakeAlong/>
+                {button_if(move || is_changeable.get(), "Delete", "icon bin", delete)}
+            </div>
+            <div class="about">
+                <Facts/>
+                <Expiry is_changeable/>
+            </div>
+        </div>
+    }
+}
+
+/// The value of `aria-invalid` for a field.
+pub(crate) fn is_invalid(editor: Editor, field: Field) -> String {
+    editor.field_error.read().as_ref().is_some_and(|error| error.0 == field).to_string()
+}
+
+#[component]
+fn Facts() -> impl IntoView {
+    let Workbench { editor, read_only, .. } = workbench();
+    // A key of the past is described as it was. A live key expires as its newest version does.
+    let shown = memo(move || {
+        let past = editor.past.get().map(|past| (past.kv.lease, past.kv));
+        let live = || editor.basis_of_name().map(|basis| (basis.latest.lease, basis.seen));
+        past.or_else(live).filter(|(_, kv)| kv.version > 0)
+    });
+    let lease = memo(move || shown.get().map_or(0, |(lease, _)| lease));
+    let left = remaining_time(
+        editor,
+        memo(move || if read_only || editor.past.read().is_some() { 0 } else { lease.get() }),
+    );
+    let fact = |name: &'static str, class: &'static str, value: AnyView| {
+        view! { <div class=class><dt>{name}</dt><dd>{value}</dd></div> }.into_any()
+    };
+    let expiry = move || match (lease.get(), left.get()) {
+        (0, _) => "never".into(),
+        (id, None) => format!("with the lease {id:x}"),
+        (_, Some(seconds)) => format!("in {}", remaining::text(seconds)),
+    };
+    let facts = move || {
+        let (lease, kv) = shown.get()?;
+        let revision = view! {
+            <a href=link::to(&kv.key, Some(kv.mod_revision)) title="Link to this version">
+                {kv.mod_revision.to_string()}
+            </a>
+        };
+        let title = (lease != 0).then(|| format!("Lease {lease:x}"));
+        Some(vec![
+            fact("Revision", "", revision.into_any()),
+            fact("Version", "minor", kv.version.to_string().into_any()),
+            fact("Created at", "minor", kv.create_revision.to_string().into_any()),
+            fact("Size", "minor", text::size(kv.value.len() as u64).into_any()),
+            fact(
+                "Expires",
+                if lease == 0 { "" } else { "expires" },
+                view! { <span title=title>{expiry}</span> }.into_any(),
+            ),
+        ])
+    };
+    view! { <dl data-field="facts">{facts}</dl> }
+}
+
+/// The seconds that a lease has left, if they are known. Its holder may renew it at any time.
+fn remaining_time(editor: Editor, lease: Memo<i64>) -> RwSignal<Option<i64>> {
+    let (left, polls) = (RwSignal::new(None), StoredValue::new(0_u64));
+    effect(move || {
+        let (id, number) = (lease.get(), polls.get_value() + 1);
+        polls.set_value(number);
+        left.set(None);
+        editor.connection.spawn(async move {
+            let is_wanted = || id != 0 && polls.try_get_value() == Some(number);
+            while is_wanted() {
+                if !document().hidden() {
+                    let read = leases::read(editor.connection, id, false).await;
+                    if is_wanted() {
+                        left.set(read.ok().map(|lease| lease.ttl));
+                    }
+                }
+                time::sleep(POLL_MS).await;
+            }
+        });
+    });
+    left
+}
+
+/// The field for a TTL. It applies to the next put, or by itself to the stored value.
+#[component]
+fn Expiry(is_changeable: Memo<bool>) -> impl IntoView {
+    let Workbench { editor, value, .. } = workbench();
+    let is_typed = move || !editor.ttl.read().trim().is_empty();
+    let has_lease = move || editor.basis.read().as_ref().is_some_and(|it| it.latest.lease != 0);
+    let can_remove = move || is_changeable.get() && has_lease() && !is_typed();
+    let can_set = move || is_changeable.get() && is_typed();
+    let is_copy = memo(move || editor.basis.read().is_some() && editor.basis_of_name().is_none());
+    let note = move || match is_copy.get() {
+        true if has_lease() && !is_typed() => "Put makes a copy, which does not expire.",
+        true => "Put makes a copy under this name.",
+        false => "",
+    };
+    view! {
+        <p id="ttl-note" class="soft" role="status">{note}</p>
+        <div class="ttl" hidden=value.is_fixed>
+            {button_if(can_remove, "Remove expiry", "", move || editor.change_expiry(true))}
+            <label for="ttl">"TTL"</label>
+            <input id="ttl" type="text" inputmode="numeric" autocomplete="off" placeholder="seconds"
+                aria-describedby="put-error" aria-invalid=move || is_invalid(editor, Field::Ttl)
+                prop:value=editor.ttl on:input=move |event| {
+                    editor.ttl.set(event_target_value(&event));
+                    editor.clear_messages();
+                }/>
+            {button_if(can_set, "Set expiry", "", move || editor.change_expiry(false))}
+        </div>
+    }
+}
