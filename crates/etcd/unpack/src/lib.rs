@@ -11,6 +11,7 @@
 
 mod gzip;
 mod others;
+mod tar_headers;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ use units::progress::{Amount, size};
 
 use crate::gzip::Members;
 use crate::others::Others;
+use crate::tar_headers::{LimitedHeaders, TarPosition};
 
 /// The most bytes that a file may unpack to. etcd advises databases of at most 8 GiB.
 pub const MAX_BYTES: u64 = 16 << 30;
@@ -149,21 +151,23 @@ impl Unpacker<'_> {
     }
 
     fn tar(&mut self, file: impl Read) -> Result<(), String> {
-        let mut archive = tar::Archive::new(file.take(u64::MAX));
+        let position = TarPosition::default();
+        let mut archive = tar::Archive::new(LimitedHeaders { file, position: &position });
         let mut end = 0;
         // Another archive may be appended, with a newer backup.
         archive.set_ignore_zeros(true);
         for entry in archive.entries().map_err(damaged)? {
-            let entry = entry.map_err(damaged)?;
+            let mut entry = entry.map_err(damaged)?;
             let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
             // Even an entry that is skipped has to be read.
             check_size(entry.raw_file_position().saturating_add(entry.size()))?;
-            let stored = entry.header().entry_size().map_err(damaged)?.min(entry.size());
-            end = entry.raw_file_position() + stored;
+            let stored = stored_bytes(&mut entry).map_err(damaged)?;
+            position.allow_data(stored);
+            end = position.bytes_read() + stored;
             self.entry(&name, entry.size(), entry)?;
         }
         // Without the zeros that end an archive, later entries may be missing.
-        let length = u64::MAX - archive.into_inner().limit();
+        let length = position.bytes_read();
         if length < end + TAR_BLOCK_BYTES { Err(damaged("it is cut off")) } else { Ok(()) }
     }
 
@@ -202,6 +206,18 @@ impl Unpacker<'_> {
             chunk = read_up_to(&mut entry, CHUNK_BYTES)?;
         }
         if written < length { Err(damaged("it is cut off")) } else { Ok(()) }
+    }
+}
+
+/// The bytes of an entry's data in a tar file. The holes of a sparse file take none.
+fn stored_bytes(entry: &mut tar::Entry<'_, impl Read>) -> io::Result<u64> {
+    if !entry.header().entry_type().is_gnu_sparse() {
+        return Ok(entry.size());
+    }
+    // A record of pax may replace the size in the header. No program combines the two formats.
+    match entry.pax_extensions()? {
+        Some(_) => Err(io::Error::other("a sparse file in it has headers of both GNU and pax")),
+        None => entry.header().entry_size(),
     }
 }
 

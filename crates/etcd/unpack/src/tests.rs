@@ -7,6 +7,7 @@ use flate2::write::GzEncoder;
 use zip::write::SimpleFileOptions;
 
 use super::*;
+use crate::tar_headers::HEADER_BYTES;
 
 impl Sink for Vec<u8> {
     fn begin(&mut self, _: u64) -> Result<(), String> {
@@ -220,6 +221,44 @@ fn a_file_that_unpacks_to_too_much_is_refused_early() {
     // These are 1,000 MiB of zeros behind a small backup.
     let bomb = [gzip(&backup()), gzip(&vec![0; 10 << 20]).repeat(100)].concat();
     assert!(unpacked(&bomb).is_err_and(|why| why.contains("far more than its database")));
+}
+
+/// A file with a backup, before which are these bytes.
+fn unpacked_after(start: &[u8]) -> Result<Vec<u8>, String> {
+    unpacked(&[start, &tar(&[("a.db", &backup())])].concat())
+}
+
+#[test]
+fn the_headers_of_an_entry_are_refused_before_they_take_memory() {
+    use tar::EntryType::{GNULongLink, GNULongName, GNUSparse, XHeader};
+    let header = |kind, bytes| {
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_size(bytes);
+        header.as_gnu_mut().expect("a header of GNU").set_is_extended(kind == GNUSparse);
+        header.set_cksum();
+        header.as_bytes().to_vec()
+    };
+    let is_refused = |start: &[u8]| unpacked_after(start).is_err_and(|why| why.contains("1 MiB"));
+    let most = HEADER_BYTES - 2 * TAR_BLOCK_BYTES;
+    for kind in [GNULongName, GNULongLink, XHeader] {
+        let headers = |bytes: u64| [header(kind, bytes), vec![0; bytes as usize]].concat();
+        assert!(unpacked_after(&headers(most)) == Ok(backup()));
+        assert!(is_refused(&headers(most + TAR_BLOCK_BYTES)));
+        // The rest of the announced gigabyte is never asked for.
+        assert!(is_refused(&[header(kind, 1 << 30), vec![0; HEADER_BYTES as usize]].concat()));
+    }
+    let mut map = tar::GnuExtSparseHeader::new();
+    map.set_is_extended(true);
+    let blocks = (HEADER_BYTES / TAR_BLOCK_BYTES) as usize;
+    assert!(is_refused(&[header(GNUSparse, 0), map.as_bytes().repeat(blocks)].concat()));
+}
+
+#[test]
+fn data_and_padding_do_not_count_as_headers() {
+    let bytes = 2 * HEADER_BYTES as usize;
+    let start = [tar(&[("other", &vec![1; bytes + 1])]), vec![0; bytes]].concat();
+    assert!(unpacked_after(&start) == Ok(backup()));
 }
 
 #[test]
