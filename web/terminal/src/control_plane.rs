@@ -133,7 +133,7 @@ fn tls_error(files: &Files, target: &Target) -> Option<String> {
 /// The restored database from which etcd would start with this manifest. The error says what a real
 /// node would do instead.
 pub(crate) fn database(files: &Files, manifest: &str) -> Result<Bytes, String> {
-    let pod: Value = serde_yaml_ng::from_str(manifest).map_err(|error| {
+    let pod: Value = text_file::yaml::parse(manifest.as_bytes()).map_err(|error| {
         format!("The kubelet cannot read this manifest, and would stop etcd: {error}.")
     })?;
     let dir = host_directory(&pod)?;
@@ -183,7 +183,7 @@ pub(crate) fn served_directory(files: &Files) -> Option<String> {
 }
 
 fn named_directory(files: &Files) -> Option<String> {
-    host_directory(&serde_yaml_ng::from_slice(&files.get(MANIFEST)?).ok()?).ok()
+    host_directory(&text_file::yaml::parse(&files.get(MANIFEST)?).ok()?).ok()
 }
 
 /// Follows `--data-dir` through the container's mounts to a directory of the node.

@@ -31,7 +31,7 @@ pub(crate) fn api_server(files: &Files) -> Result<(), String> {
 /// Reads a manifest, which has to keep the settings of the `first` one, except for `--data-dir`.
 fn working_pod(files: &Files, path: &str, first: &str) -> Result<Value, String> {
     let text = files.get(path).ok_or_else(|| format!("There is no {path}. Move it back."))?;
-    let pod: Value = serde_yaml_ng::from_slice(&text)
+    let pod: Value = text_file::yaml::parse(&text)
         .map_err(|error| format!("The kubelet cannot read {path}: {error}."))?;
     let first: Value = serde_yaml_ng::from_str(first).expect("the first manifests are YAML");
     if essentials(&pod) != essentials(&first) {

@@ -1,8 +1,8 @@
 //! Checks YAML, and reformats it with two spaces per level. Only white space changes, not comments
 //! or the notation of values.
 
-use serde::Deserialize;
-use serde_yaml_ng::{Deserializer, Error, Value};
+use serde_yaml_ng::Value;
+use text_file::yaml::{Error, documents};
 
 /// The number of spaces per level.
 const INDENT: usize = 2;
@@ -28,9 +28,9 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Value>, Error> {
         Some(*depth)
     });
     if depths.any(|depth| depth > BRACKET_DEPTH) {
-        return Err(serde::de::Error::custom("recursion limit exceeded"));
+        return Err(Error::Invalid(serde::de::Error::custom("recursion limit exceeded")));
     }
-    Deserializer::from_str(text).map(Value::deserialize).collect()
+    documents(text.as_bytes()).collect()
 }
 
 fn indented(text: &str) -> String {

@@ -18,6 +18,7 @@ use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::{GeneralPurpose, PAD};
 use crypto_secretbox::XSalsa20Poly1305;
 use serde_json::Value;
+use text_file::yaml;
 
 /// The most bytes of a configuration, and the most keys in it. Each key may be tried on each value.
 const CONFIG_BYTES: usize = 1024 * 1024;
@@ -46,10 +47,13 @@ pub(crate) fn keys(config: &[u8]) -> Result<Vec<Key>, String> {
         return Err("it is nested too deeply".into());
     }
     let text = text.trim_ascii_end().strip_suffix("\n---").unwrap_or(&text);
-    let parsed = serde_json::from_str(text).or_else(|_| serde_yaml_ng::from_str(text));
-    let config: Value = parsed.map_err(|error| match error.location() {
-        Some(at) => format!("it is neither YAML nor JSON: see line {}", at.line()),
-        None => "it is not one document of YAML or JSON".to_owned(),
+    let parsed = serde_json::from_str(text).or_else(|_| yaml::parse(text.as_bytes()));
+    let config: Value = parsed.map_err(|error| match error {
+        yaml::Error::TooLarge => error.to_string(),
+        yaml::Error::Invalid(error) => match error.location() {
+            Some(at) => format!("it is neither YAML nor JSON: see line {}", at.line()),
+            None => "it is not one document of YAML or JSON".to_owned(),
+        },
     })?;
     let resources = config["resources"].as_array();
     let resources = resources.ok_or("it is no EncryptionConfiguration: it lists no `resources`")?;

@@ -88,5 +88,5 @@ fn from_yaml(value: &[u8]) -> Option<Value> {
     let is_nested = |run: &str| run.matches(['[', '{']).count() > NESTING_MAX;
     let is_object = text.lines().any(|line| line.starts_with("apiVersion: "))
         && !text.split([']', '}']).any(is_nested);
-    is_object.then(|| serde_yaml_ng::from_str(text).ok())?
+    is_object.then(|| text_file::yaml::parse(value).ok())?
 }

@@ -1,5 +1,7 @@
 //! Decodes the text files that users supply.
 
+pub mod yaml;
+
 /// Why a file is not text.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotText {

@@ -75,7 +75,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("tabs", &["api", "relay"]),
     ("web", &["api", "client", "units"]),
     ("worker", &["api", "callers", "client", "disk", "node", "profiles", "relay", "storage"]),
-    ("terminal", &["api", "backup", "ctl", "k8s", "port", "units"]),
+    ("terminal", &["api", "backup", "ctl", "k8s", "port", "text-file", "units"]),
     ("protobuf", &[]),
     ("raft-proto", &[]),
     ("compress", &[]),

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read as _;
 
-use serde::Deserialize as _;
 use serde_json::{Map, Value};
+use text_file::yaml;
 
 /// The size of a file. etcd's sample, with all its comments, has 5 KB.
 const FILE_BYTES: usize = 1024 * 1024;
@@ -44,9 +44,9 @@ pub(super) fn read(path: &str) -> Result<Vec<(String, Value)>, String> {
 }
 
 /// Parses YAML as etcd does: only the first document counts, and `<<` merges mappings.
-fn parse(text: &str) -> Result<Option<BTreeMap<String, Value>>, serde_yaml_ng::Error> {
-    let Some(first) = serde_yaml_ng::Deserializer::from_str(text).next() else { return Ok(None) };
-    let file = Option::<BTreeMap<String, Value>>::deserialize(first)?;
+fn parse(text: &str) -> Result<Option<BTreeMap<String, Value>>, yaml::Error> {
+    let Some(first) = yaml::documents(text.as_bytes()).next() else { return Ok(None) };
+    let file: Option<BTreeMap<String, Value>> = first?;
     let mut top = Map::from_iter(file.unwrap_or_default());
     merge(&mut top);
     Ok(Some(top.into_iter().collect()))
@@ -144,6 +144,12 @@ mod tests {
             assert!(error(text).unwrap().contains("is not supported: use "), "{text}");
         }
         assert_eq!(error("discovery-config: {client: {secure: {server-name: ''}}}"), None);
+    }
+
+    #[test]
+    fn the_copies_that_aliases_make_are_limited() {
+        let text = format!("a: &a {}\nb:\n{}", "x".repeat(500_000), "- *a\n".repeat(100));
+        assert!(error(&text).unwrap().contains("aliases"));
     }
 
     #[test]
