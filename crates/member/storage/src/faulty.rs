@@ -83,6 +83,7 @@ struct Disk(Arc<Mutex<State>>);
 struct State {
     faults: Faults,
     calls: u64,
+    read_bytes: u64,
     /// Whether the process that has the files open has ended.
     has_ended: bool,
     lengths: BTreeMap<String, u64>,
@@ -129,6 +130,12 @@ impl<D: Directory> FaultyDirectory<D> {
     #[must_use]
     pub fn calls(&self) -> u64 {
         self.disk.state().calls
+    }
+
+    /// The number of bytes that were read from the files.
+    #[must_use]
+    pub fn read_bytes(&self) -> u64 {
+        self.disk.state().read_bytes
     }
 
     /// The size of all files that were opened.
@@ -235,6 +242,7 @@ fn full() -> FileError {
 impl<F: File> File for Faulty<F> {
     fn read_at(&self, at: u64, into: &mut [u8]) -> Result<usize, FileError> {
         self.disk.state().check_running()?;
+        self.disk.state().read_bytes += into.len() as u64;
         self.file.read_at(at, into)
     }
 

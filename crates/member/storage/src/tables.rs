@@ -19,6 +19,7 @@
 //! redb verifies its own checksums only if a file was not closed properly. So each value has a
 //! checksum of its own, which is verified when the value is read.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use bytes::Bytes;
@@ -53,6 +54,9 @@ pub(crate) const RESERVE_PAGE_HEAD_BYTES: u64 = 1024;
 
 const REVISION_BYTES: usize = 12;
 const CHECKSUM_BYTES: usize = 4;
+
+/// The longest key that is copied whole into the inner pages of a table.
+const WHOLE_SEPARATOR_BYTES: usize = 1024;
 
 /// The key type of all tables: a store key, which may be empty, followed by a revision. The order
 /// is by store key, then by revision.
@@ -95,6 +99,21 @@ impl redb::Key for Key {
         let split = |bytes: &[u8]| bytes.len().saturating_sub(REVISION_BYTES);
         let ((key_a, at_a), (key_b, at_b)) = (a.split_at(split(a)), b.split_at(split(b)));
         key_a.cmp(key_b).then_with(|| at_a.cmp(at_b))
+    }
+
+    /// Shortens a long key to the first bytes of its right neighbour. Every lookup reads the inner
+    /// pages, which a few whole keys would make larger than the cache.
+    fn separator<'a>(left: &'a [u8], right: &'a [u8]) -> Cow<'a, [u8]> {
+        if left.len() <= WHOLE_SEPARATOR_BYTES {
+            return Cow::Borrowed(left);
+        }
+        let [left_key, right_key] =
+            [left, right].map(|it| &it[..it.len().saturating_sub(REVISION_BYTES)]);
+        let common = left_key.iter().zip(right_key).take_while(|(a, b)| a == b).count();
+        let short = right_key.get(..=common).map(|key| [key, &[0; REVISION_BYTES]].concat());
+        let fits =
+            |short: &Vec<u8>| short.len() < left.len() && Self::compare(short, right).is_lt();
+        short.filter(fits).map_or(Cow::Borrowed(left), Cow::Owned)
     }
 }
 
@@ -174,4 +193,28 @@ pub(crate) fn damaged(problem: &str) -> Damage {
         "the store's file is damaged: {problem}. Keep a copy of this directory and replace this \
          member"
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use redb::Key as _;
+
+    use super::*;
+
+    #[test]
+    fn a_separator_lies_between_its_keys() {
+        let long = |start: &[u8]| [start, &[b'm'; 2 * WHOLE_SEPARATOR_BYTES]].concat();
+        let longer = [long(b"a"), vec![0]].concat();
+        let names =
+            [vec![], long(b"a"), longer, long(b"an"), b"b".into(), long(b"b"), long(b"\xff")];
+        let versions = |name| [0, 1, 256].map(|main| version_key(name, Revision::first(main)));
+        let keys: Vec<_> = names.iter().flat_map(|name| versions(name)).collect();
+        for (index, left) in keys.iter().enumerate() {
+            for right in &keys[index + 1..] {
+                let separator = Key::separator(left, right);
+                assert!(Key::compare(left, &separator).is_le() && separator.len() <= left.len());
+                assert!(Key::compare(&separator, right).is_lt());
+            }
+        }
+    }
 }

@@ -4,6 +4,7 @@ mod common;
 mod crash;
 mod flip;
 mod golden;
+mod long_keys;
 mod lost_log;
 mod mixed_files;
 mod reserve;
