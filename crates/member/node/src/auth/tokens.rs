@@ -35,6 +35,8 @@ pub(crate) fn token_prefix(entropy: &Entropy) -> String {
 #[derive(Default)]
 pub(crate) struct Tokens {
     by_token: BTreeMap<String, Token>,
+    /// The number of tokens at which the expired ones are next removed.
+    sweeps_at: usize,
     /// Logins up to this log index create no token, because they predate the restart.
     ignored_up_to: u64,
     /// The login that has made all changes of users and roles since it began, and the auth revision
@@ -62,7 +64,11 @@ impl Tokens {
         user: &str,
         (now, ttl_ms): (Time, u64),
     ) {
-        self.by_token.retain(|_, token| token.expires_at > now);
+        // A sweep visits all tokens, so it waits until their number has doubled.
+        if self.by_token.len() >= self.sweeps_at {
+            self.by_token.retain(|_, token| token.expires_at > now);
+            self.sweeps_at = 2 * self.by_token.len();
+        }
         if index > self.ignored_up_to {
             self.by_token.insert(token, Token { user: user.to_owned(), expires_at: now + ttl_ms });
         }
@@ -116,6 +122,21 @@ mod tests {
         assert_eq!(tokens.by_token.len(), 1, "the invalid token is removed");
         tokens.forget("bob");
         assert_eq!(tokens.user("u", Time::at(28), 10), None);
+    }
+
+    #[test]
+    fn expired_tokens_are_removed_in_few_sweeps() {
+        const LIVE: u64 = 1000;
+        let mut tokens = Tokens::default();
+        let mut visited = 0;
+        for index in 1..=10 * LIVE {
+            let before = (tokens.by_token.len(), tokens.sweeps_at);
+            tokens.add(index, index.to_string(), "ann", (Time::at(index), LIVE));
+            let has_swept = tokens.by_token.len() <= before.0 || tokens.sweeps_at != before.1;
+            visited += if has_swept { before.0 as u64 } else { 0 };
+            assert!(tokens.by_token.len() as u64 <= 2 * LIVE);
+        }
+        assert!(visited <= 30 * LIVE, "{visited}");
     }
 
     #[test]
