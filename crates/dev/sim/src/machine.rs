@@ -327,6 +327,12 @@ impl Cluster {
         self.with_machine(name, |machine| machine.sync_ms = sync_ms);
     }
 
+    /// Makes each sync of a machine take this long, and block its node.
+    pub fn block_syncs(&mut self, name: &str, sync_ms: u64) {
+        self.slow_disk(name, Some(sync_ms));
+        self.with_machine(name, |machine| machine.sync_mode = SyncMode::Blocking);
+    }
+
     /// Lets `after` more operations on a machine's disk succeed, and fails the next one.
     pub fn fail_disk(&mut self, name: &str, after: u64, fault: Fault) {
         self.with_machine(name, |machine| machine.disk.fail(after, fault));

@@ -37,6 +37,7 @@
 //!  backup P NAME   restore P NAME [bump=N]   corrupt P VALUE   puts a key without a log entry
 //!  address P M              gives it the address of a member; at first it has that of its own name
 //!  hold-sync P   let-sync P   blocks and unblocks the syncs of the disk
+//!  block-syncs P MS         each sync takes this long, and blocks the node as in a browser
 //!  fill P BYTES   mend P    limits the free space; clears the faults of the disk
 //!  step-back P MS           sets its clock back
 //!  slow P MS                the minimum time between two ticks of its node
@@ -96,6 +97,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "alarm-causes",
     "alarms",
     "bad-frames",
+    "blocking-syncs",
     "class",
     "clock-steps-back",
     "compaction",
@@ -362,6 +364,7 @@ impl Runner {
             "slow-jobs" => self.cluster.slow_jobs(&name, next_arg(&mut args)?.parse()?),
             "mend" => self.cluster.clear_disk_faults(&name),
             "puts" => self.puts(&name, &mut args)?,
+            "block-syncs" => self.cluster.block_syncs(&name, next_arg(&mut args)?.parse()?),
             "hold-sync" => self.cluster.hold_syncs(&name, true),
             "let-sync" => self.cluster.hold_syncs(&name, false),
             "full" => self.cluster.set_link_full(&name, true),

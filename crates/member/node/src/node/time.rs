@@ -73,9 +73,17 @@ impl Node {
         let timing = self.local.config.timing;
         let tick = timing.heartbeat_ms.max(1);
         let is_suspension = gap > timing.election_ms && !has_rested;
+        let is_syncing = self.local.outbox.is_syncing();
         if is_suspension {
-            self.local.clock.skip_ticks(0);
             self.stage.elections().cancel();
+        }
+        if is_suspension && is_syncing {
+            // A slow sync blocks a host with one thread, and the next one may begin in this turn.
+            // So a heartbeat is due now, and no frame may wait for the round trip of a handshake.
+            self.local.clock.skip_ticks(tick);
+            self.local.peers.skip_nonces();
+        } else if is_suspension {
+            self.local.clock.skip_ticks(0);
             self.local.peers.handle_resume();
         } else if gap > timing.election_ms {
             // raft ignores candidates until it has counted the ticks of an election timeout.
@@ -87,7 +95,7 @@ impl Node {
             // A sleeping member has no peer that could have replaced it.
             if is_suspension && !self.local.policies.is_alone() {
                 let ticks = usize::try_from(gap / tick).unwrap_or(usize::MAX);
-                running.handle_suspension(ticks, self.local.outbox.is_syncing());
+                running.handle_suspension(ticks, is_syncing);
             }
             // Leases do not age while the process is stalled. Ticks are always a little late, so
             // only the part of a gap beyond two ticks counts as a stall.
