@@ -95,6 +95,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "all-crash",
     "all-frozen",
     "alarm-causes",
+    "alarm-ends",
     "alarms",
     "bad-frames",
     "blocking-syncs",

@@ -98,6 +98,18 @@ impl OperatorLog {
                  compacted history meanwhile",
             ),
             Notice::NoRoomForSnapshot(bytes) => self.no_room(bytes),
+            Notice::NoSpaceRaised(member) => {
+                if self.admits("alarm raised", INFO_LINES) {
+                    tracing::warn!(
+                        "alarm NOSPACE raised for member {:x}: the cluster refuses puts and new \
+                         leases. Free the disks, or delete keys, compact and disarm the alarm",
+                        member.0
+                    );
+                }
+            }
+            Notice::NoSpaceEnded => {
+                self.info("alarm ended", "alarm NOSPACE disarmed: the cluster takes writes again");
+            }
             Notice::GaveWay(reader) => self.gave_way(reader),
             Notice::OldRelease(text) => {
                 if self.admits("old release", 1) {

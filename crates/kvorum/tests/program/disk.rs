@@ -85,6 +85,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     .await;
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
     assert!(server.printed().contains("delete keys and compact"), "{}", server.printed());
+    server.wait_until_printed("alarm NOSPACE raised for member").await;
     assert!(!server.has_exited(), "the member must survive on the space reserved for its log");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
@@ -102,6 +103,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
     disarm_until_writable(&server).await;
+    server.wait_until_printed("alarm NOSPACE disarmed").await;
     let value = "w".repeat(100_000);
     for n in 0..100 {
         let put = put(&format!("w{n:03}"), &value);

@@ -31,7 +31,6 @@ use crate::local::policies::Policies;
 use crate::local::rng::Rng;
 use crate::local::status::{LeaseCounts, Reporter};
 use crate::maintenance::retention::Retained;
-use crate::maintenance::space::note::AlarmNote;
 use crate::peers::handshake::{Addressee, named_frame, refusal};
 use crate::peers::identity::Identity;
 use crate::peers::{Handshake, Peers};
@@ -62,7 +61,6 @@ pub(crate) struct Local {
     pub(crate) requests: u64,
     pub(crate) lease_counts: LeaseCounts,
     pub(crate) policies: Policies,
-    pub(crate) alarm_note: AlarmNote,
     pub(crate) retained: Retained,
 }
 

@@ -22,6 +22,10 @@ pub enum Notice {
     DroppedSnapshot,
     /// A snapshot needs about this much disk space, which this member lacks; 0 if it is not known.
     NoRoomForSnapshot(u64),
+    /// The cluster refuses writes, because the alarm NOSPACE is raised for this member.
+    NoSpaceRaised(RaftId),
+    /// The last alarm NOSPACE is disarmed.
+    NoSpaceEnded,
     /// A purge has begun although a reader needs the compacted revisions.
     GaveWay(Holder),
     /// A peer runs a release that is too old. The text says which, and what to do.

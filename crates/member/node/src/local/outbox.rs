@@ -31,8 +31,6 @@ pub(crate) struct Outbox {
     /// The batch with the newest identity record: a boot, a bootstrap vote or the member list.
     /// Handshake messages wait until it is durable.
     barrier: u64,
-    /// The batch with the newest note on this member's alarm.
-    alarm_batch: u64,
     held: VecDeque<(u64, LinkId, Vec<u8>)>,
     actions: VecDeque<(u64, OnDurable)>,
 }
@@ -102,15 +100,6 @@ impl Outbox {
         self.bytes += record.encoded_bytes();
         self.records.push(record);
         self.barrier = self.next;
-    }
-
-    pub(crate) fn record_alarm_note(&mut self, record: Record) {
-        self.alarm_batch = self.next;
-        self.record_raft(vec![record]);
-    }
-
-    pub(crate) fn is_alarm_noted(&self) -> bool {
-        self.alarm_batch <= self.durable
     }
 
     /// Schedules an action for when all identity records are durable. Returns it if they are

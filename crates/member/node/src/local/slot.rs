@@ -10,7 +10,7 @@
 //!  slot 5  Stored       the current generation of the store, and the beginning of the log
 //!  slot 6               the directory's private key, 32 bytes
 //!  slot 7  Roster       the newest list of members and their keys that was known
-//!  slot 8  AlarmNote    whether the member's NOSPACE alarm is for its disk
+//!  slot 8               reserved: 0.5.0 kept the cause of the member's alarm there
 //! ```
 
 use bytes::Bytes;
@@ -23,7 +23,6 @@ pub(crate) const KNOWN_BOOTS: u8 = 4;
 pub(crate) const STORED: u8 = 5;
 pub(crate) const PRIVATE_KEY: u8 = 6;
 pub(crate) const ROSTER: u8 = 7;
-pub(crate) const ALARM: u8 = 8;
 
 pub(crate) fn record(slot: u8, value: Vec<u8>) -> Record {
     Record::Set { slot, value: Bytes::from(value) }

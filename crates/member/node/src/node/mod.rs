@@ -49,14 +49,12 @@ use crate::local::outbox::{OnDurable, Outbox};
 use crate::local::phase::Phase;
 use crate::local::policies::Policies;
 use crate::local::rng::{Rng, mix_all};
-use crate::local::slot;
 use crate::local::status::Reporter;
 use crate::maintenance::jobs::StoreScheduler;
 use crate::maintenance::space::Space;
 use crate::maintenance::space::disk::LogSpace;
-use crate::maintenance::space::note::AlarmNote;
 use crate::peers::Peers;
-use crate::peers::identity::{Identity, raft_start, read, roster, stored};
+use crate::peers::identity::{Identity, raft_start, roster, stored};
 use crate::peers::noise::Noise;
 use crate::peers::private_key::Keys;
 use crate::peers::rosters::Rosters;
@@ -170,8 +168,6 @@ impl Node {
             let saved = roster(&recovered.slots)?.filter(|_| !identity.is_forcing());
             peers.rosters = Rosters::new(saved.unwrap_or_default());
         }
-        let mut alarm_note: AlarmNote = read(&recovered.slots, slot::ALARM)?.unwrap_or_default();
-        records.extend(alarm_note.renew(identity.boot().counter));
         let mut outbox = Outbox::new(recovered.next);
         outbox.record_identity(records, OnDurable::Start);
         let local = Local {
@@ -193,7 +189,6 @@ impl Node {
             requests: 0,
             lease_counts: <_>::default(),
             policies,
-            alarm_note,
             retained: <_>::default(),
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);

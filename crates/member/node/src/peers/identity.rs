@@ -564,7 +564,7 @@ pub(crate) fn read<T: Message + Default>(
 
 /// A sample of each slot in this file, with all fields set.
 #[cfg(feature = "testing")]
-pub(crate) fn samples() -> [(&'static str, Vec<u8>); 8] {
+pub(crate) fn samples() -> [(&'static str, Vec<u8>); 7] {
     let member = api::identity::InitialMember {
         name: "a".into(),
         incarnation: Incarnation(1),
@@ -596,7 +596,6 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 8] {
     let known_boots = KnownBoots { peers: vec![known] };
     let witness = KnownBoot { witnessed: vec![boot], ..KnownBoot::default() };
     let witnessed = KnownBoots { peers: vec![witness] };
-    let note = crate::maintenance::space::note::AlarmNote { is_for_disk: true, index: 2, boot: 3 };
     let stored = Stored { generation: 1, anchor: LogPosition { index: 2, term: 3 } };
     [
         ("slot 1, names", names.encode_to_vec()),
@@ -606,6 +605,5 @@ pub(crate) fn samples() -> [(&'static str, Vec<u8>); 8] {
         ("slot 5, the store", stored.encode_to_vec()),
         ("slot 2, untracked boots", untracked.encode_to_vec()),
         ("slot 4, witnessed boots", witnessed.encode_to_vec()),
-        ("slot 8, the alarm", note.encode_to_vec()),
     ]
 }

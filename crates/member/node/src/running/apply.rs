@@ -12,6 +12,7 @@
 use api::auth::{AuthenticateRequest, AuthenticateResponse, User};
 use api::follow::{FollowRequest, FollowResponse};
 use api::kv::{CompactionResponse, ResponseHeader};
+use api::maintenance::AlarmAction;
 use api::session::{Request, Response};
 use api::{Error, Result};
 use mvcc::base::SharedBase;
@@ -20,7 +21,6 @@ use raft::eraftpb::EntryType;
 
 use super::compare::Comparer;
 use super::members::{Changes, sync_membership};
-use super::space::follow_alarm;
 use crate::auth::{AuthInfo, Tokens, Users};
 use crate::clients::caller::Caller;
 use crate::clients::waiting::{Until, Waiting};
@@ -207,7 +207,6 @@ impl Applier<'_> {
     }
 
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        follow_alarm(self.local, self.state, self.raft.id(), position.index, &command);
         let Command { id, request, auth, claim, status_change, wall_ms, is_scheduled, enrolled } =
             command;
         let purges = match &request {
@@ -226,6 +225,10 @@ impl Applier<'_> {
                 Work::Done(Ok(schedule.renew(renew.id, wall_ms.unwrap_or(0), store)))
             }
             _ if is_renewed.is_some() => Work::Done(Ok(Response::Nothing)),
+            Request::Alarm(alarm) if is_scheduled && alarm.action() == AlarmAction::Activate => {
+                self.state.alarms.raise_for_disk(alarm.member_id);
+                Work::Done(Ok(Response::Nothing))
+            }
             _ if is_scheduled => self.begin_allowed(request),
             Request::Authenticate(login) => Work::Done(self.log_in(position.index, login)),
             request if request.changes_members() => {

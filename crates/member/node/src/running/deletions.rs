@@ -7,7 +7,6 @@
 use api::frame::PeerBody;
 use api::identity::RaftId;
 use api::kv::{DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest};
-use api::maintenance::AlarmType::NoSpace;
 use api::session::Request;
 use api::{Error, Result};
 use mvcc::{Budget, LeaseKeysCursor, Store};
@@ -145,7 +144,8 @@ pub(super) fn report(local: &mut Local, state: &Replicated, space: &Space) {
 /// The number of tombstones that this member's reserve holds; `None` if its disk has space.
 fn deletable(local: &Local, state: &Replicated, space: &Space) -> Option<u64> {
     // If the log has filled the disk, the store has its whole reserve, but perhaps no more.
-    let was_low = space.disk.is_low() || local.alarm_note.is_for_disk && state.alarms.has(NoSpace);
+    let has_alarm = local.identity.formed().is_some_and(|(_, me)| state.alarms.is_for_disk(me));
+    let was_low = space.disk.is_low() || has_alarm;
     let whole = was_low.then(|| local.config.limits.reserve_bytes() / 2);
     state.store.room().or(whole).map(|room| room / TOMBSTONE_BYTES)
 }

@@ -9,6 +9,7 @@ mod asked;
 mod claims;
 mod compare;
 mod deletions;
+mod disarm;
 mod jobs;
 mod leader;
 mod logins;
@@ -275,7 +276,8 @@ impl Running {
             }
         }
         self.transfers(local, state).tick();
-        self.disk(local, state).tick();
+        let is_catching_up = self.catch_up.download(state.applied).is_some();
+        self.disk(local, state).tick(is_catching_up);
         members::remember_acknowledged(local, &self.raft);
     }
 

@@ -130,7 +130,7 @@ impl Writer<'_> {
 impl Running {
     /// The request that disarms an alarm NOSPACE, if there is room again.
     pub(crate) fn disarmament(&self, local: &Local, state: &Replicated) -> Option<Request> {
-        let member_id = state.alarms.member_with(AlarmType::NoSpace)?;
+        let member_id = state.alarms.members_with(AlarmType::NoSpace).next()?;
         // A refused write is answered only when it finds the alarm.
         let mut waits = self.waiting.waits.iter();
         let is_awaited = waits.any(|wait| matches!(wait.until, Until::NoSpaceAlarm));

@@ -1,23 +1,19 @@
-//! Reports free disk space to peers and to the leader's admission control, and raises and disarms
-//! the NOSPACE alarm. A leader whose disk is full or stuck transfers its leadership.
+//! Reports free disk space to peers and to the leader's admission control, and raises the NOSPACE
+//! alarm. A leader whose disk is full or stuck transfers its leadership.
 
 use api::frame::PeerBody;
 use api::identity::RaftId;
 use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
-use api::session::Request;
-use wal::Record;
 
 use crate::auth::AuthInfo;
 use crate::clients::caller::Caller;
 use crate::consensus::admission::Backlog;
-use crate::consensus::command::Command;
 use crate::consensus::proposals::Proposals;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::local::clock::Time;
 use crate::maintenance::space::Space;
-use crate::maintenance::space::alarm::{Capacity, Cause, Facts, RETRY_MS, Situation, Step};
-use crate::maintenance::space::note::Change;
+use crate::maintenance::space::alarm::{Cause, Facts, RETRY_MS, Situation};
 use crate::state::replicated::Replicated;
 
 /// A dummy caller for the alarm's proposal, for which no client waits.
@@ -72,8 +68,8 @@ impl Disk<'_> {
         }
     }
 
-    /// Repeats the reports to peers while this disk is nearly full, and advances the alarm.
-    pub(super) fn tick(&mut self) {
+    /// Repeats the reports to peers while this disk is nearly full, and advances the alarms.
+    pub(super) fn tick(&mut self, is_catching_up: bool) {
         if self.space.disk.is_low() {
             self.send_free_space();
             self.transfer_to_healthy_disk();
@@ -84,58 +80,45 @@ impl Disk<'_> {
         }
         super::deletions::report(self.local, self.state, self.space);
         self.advance_alarm();
+        self.disarm_own(is_catching_up);
+        self.disarm_removed();
+        self.notice_alarms();
     }
 
-    /// Takes the steps that are due for this member's alarm.
+    /// Proposes this member's alarm, if that is due.
     pub(super) fn advance_alarm(&mut self) {
-        let me = self.raft.id();
-        loop {
-            let facts = self.alarm_facts();
-            let Some(step) = self.space.alarm.advance(facts, self.local.now()) else { return };
-            let Self { local, state, proposals, .. } = self;
-            let action = match step {
-                Step::Note => {
-                    let record = local.alarm_note.begin(state.applied);
-                    record_note(local, record);
-                    continue;
-                }
-                Step::Raise(_) => AlarmAction::Activate,
-                Step::Disarm => AlarmAction::Deactivate,
-            };
-            let AlarmMember { member_id, alarm } = no_space_alarm(me);
-            let request = AlarmRequest { action: action.into(), member_id, alarm };
-            let is_for_disk = step == Step::Raise(Cause::Disk);
-            let deadline = local.now() + RETRY_MS;
-            propose_alarm(local, state, proposals, me, request, is_for_disk, deadline);
+        let (me, now) = (self.raft.id(), self.local.now());
+        let facts = Facts {
+            situation: self.situation(),
+            is_raised: self.state.alarms.is_raised(no_space_alarm(me)),
+            has_leader: self.raft.leader() != 0,
+        };
+        let Some(cause) = self.space.alarm.advance(facts, now) else { return };
+        let is_measured = self.space.disk.free_bytes.is_some();
+        self.space.disarming.record_alarm(is_measured, self.state.store.compact_revision(), now);
+        self.propose_no_space(me, AlarmAction::Activate, cause == Cause::Disk);
+    }
+
+    pub(super) fn situation(&self) -> Situation {
+        let Self { local, state, raft, space, .. } = self;
+        let is_up = |id| local.peers.up_since(id).is_some();
+        match () {
+            () if !space.disk.is_low() => Situation::Room,
+            () if space.peers.suffice_without(raft.id(), &state.members, is_up) => {
+                Situation::LeftBehind
+            }
+            () if space.is_left_behind(raft.id(), &state.members) => Situation::Uncertain,
+            () => Situation::Stopped,
         }
     }
 
-    fn alarm_facts(&self) -> Facts {
-        let Self { local, state, raft, space, .. } = self;
-        let (me, members) = (raft.id(), &state.members);
-        let is_up = |id| local.peers.up_since(id).is_some();
-        let is_dispensable = space.peers.suffice_without(me, members, is_up);
-        let situation = match () {
-            () if !space.disk.is_low() => Situation::Room,
-            () if is_dispensable => Situation::LeftBehind,
-            () if space.is_left_behind(me, members) => Situation::Uncertain,
-            () => Situation::Stopped,
-        };
-        // Entries that are still to be applied may give the alarm another cause.
-        let is_current = situation != Situation::Room || state.applied >= raft.commit();
-        Facts {
-            situation,
-            is_dispensable,
-            capacity: Capacity {
-                free_bytes: space.disk.free_bytes,
-                compact_revision: state.store.compact_revision(),
-            },
-            gain_bytes: local.config.limits.reserve_bytes() / 2,
-            is_raised: state.alarms.is_raised(no_space_alarm(me)),
-            may_disarm: local.alarm_note.is_for_disk && local.policies.has_operator() && is_current,
-            is_note_durable: local.outbox.is_alarm_noted(),
-            has_leader: raft.leader() != 0,
-        }
+    /// Proposes to raise or disarm the NOSPACE alarm of a member.
+    pub(super) fn propose_no_space(&mut self, of: RaftId, action: AlarmAction, is_for_disk: bool) {
+        let Self { local, state, raft, proposals, .. } = self;
+        let AlarmMember { member_id, alarm } = no_space_alarm(of);
+        let request = AlarmRequest { action: action.into(), member_id, alarm };
+        let deadline = local.now() + RETRY_MS;
+        propose_alarm(local, state, proposals, raft.id(), request, is_for_disk, deadline);
     }
 
     /// Updates the leader's admission control: whether flushes lag, and how much space the peers
@@ -176,7 +159,7 @@ impl Disk<'_> {
 }
 
 /// Lets the member `me` propose to raise or disarm an alarm, until the deadline. One that it raises
-/// for its disk is marked as scheduled, by which it knows the entry again.
+/// for its disk is marked as scheduled, by which all members know its cause.
 pub(super) fn propose_alarm(
     local: &Local,
     state: &Replicated,
@@ -190,36 +173,6 @@ pub(super) fn propose_alarm(
     let me = (me, local.identity.boot().nonce);
     // Ignore a full proposal queue: the alarm is proposed again later.
     let _ = proposals.add_as(me, NO_CALLER, (request.into(), auth, None), is_for_disk, deadline);
-}
-
-/// Keeps the note on the alarm of `me` in step with an entry that is about to be applied.
-pub(super) fn follow_alarm(
-    local: &mut Local,
-    state: &Replicated,
-    me: RaftId,
-    index: u64,
-    command: &Command,
-) {
-    let Request::Alarm(request) = &command.request else { return };
-    let alarm = no_space_alarm(me);
-    let auth = command.auth.clone().unwrap_or_default();
-    let is_allowed = command.is_scheduled || state.users.check(&auth, &command.request).is_ok();
-    if is_allowed && (request.member_id, request.alarm) == (alarm.member_id, alarm.alarm) {
-        let change = Change {
-            action: request.action(),
-            is_for_disk: command.is_scheduled,
-            was_raised: state.alarms.is_raised(alarm),
-        };
-        let record = local.alarm_note.apply(index, change);
-        record_note(local, record);
-    }
-}
-
-/// Writes a change of the note. A member without an operator disarms any alarm, and needs none.
-fn record_note(local: &mut Local, record: Option<Record>) {
-    if let Some(record) = record.filter(|_| local.policies.has_operator()) {
-        local.outbox.record_alarm_note(record);
-    }
 }
 
 /// The NOSPACE alarm of a member.

@@ -1,38 +1,66 @@
 //! Alarms, such as NOSPACE and CORRUPT. They are part of the replicated state.
 
+use api::identity::RaftId;
 use api::kv::{RequestOp, ResponseHeader, TxnRequest};
 use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
 use api::session::Request;
 use api::{Error, Result};
 use prost::Message;
 
-/// The raised alarms, sorted.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Alarms(#[prost(message, repeated, tag = "1")] Vec<AlarmMember>);
+pub(crate) struct Alarms {
+    /// Invariant: sorted, without duplicates.
+    #[prost(message, repeated, tag = "1")]
+    raised: Vec<AlarmMember>,
+    /// The members that have raised their NOSPACE alarm themselves, for their disks. No result of
+    /// an entry depends on this list: members may differ in it, because 0.5.0 does not save it.
+    #[prost(fixed64, repeated, tag = "2")]
+    for_disk: Vec<u64>,
+}
 
 impl Alarms {
     /// The alarms from a backup or an older format.
     pub(crate) fn from_list(mut alarms: Vec<AlarmMember>) -> Self {
         api::sort::by(&mut alarms, Ord::cmp);
-        Self(alarms)
+        Self { raised: alarms, for_disk: Vec::new() }
     }
 
     /// Returns, raises or clears alarms.
     pub(crate) fn apply(&mut self, request: &AlarmRequest) -> AlarmResponse {
         let alarm = AlarmMember { member_id: request.member_id, alarm: request.alarm };
+        if request.action() != AlarmAction::Get && request.alarm() == AlarmType::NoSpace {
+            self.for_disk.retain(|member| *member != request.member_id);
+        }
         let alarms = match request.action() {
             AlarmAction::Get => self.matching(request),
             // As in etcd, the type NONE is accepted and has no effect.
             _ if request.alarm() == AlarmType::None => Vec::new(),
             AlarmAction::Activate => {
-                if let Err(index) = self.0.binary_search(&alarm) {
-                    self.0.insert(index, alarm);
+                if let Err(index) = self.raised.binary_search(&alarm) {
+                    self.raised.insert(index, alarm);
                 }
                 vec![alarm]
             }
-            AlarmAction::Deactivate => self.0.extract_if(.., |raised| *raised == alarm).collect(),
+            AlarmAction::Deactivate => {
+                self.raised.extract_if(.., |raised| *raised == alarm).collect()
+            }
         };
         AlarmResponse { header: ResponseHeader::default(), alarms }
+    }
+
+    /// Raises a member's NOSPACE alarm for its disk. If the alarm is raised already, it keeps its
+    /// cause.
+    pub(crate) fn raise_for_disk(&mut self, member_id: u64) {
+        let alarm = AlarmMember { member_id, alarm: AlarmType::NoSpace.into() };
+        if let Err(index) = self.raised.binary_search(&alarm) {
+            self.raised.insert(index, alarm);
+            self.for_disk.push(member_id);
+        }
+    }
+
+    /// Whether a member has raised its NOSPACE alarm for its disk, and nobody has raised it since.
+    pub(crate) fn is_for_disk(&self, member: RaftId) -> bool {
+        self.for_disk.contains(&member.0)
     }
 
     fn matching(&self, request: &AlarmRequest) -> Vec<AlarmMember> {
@@ -40,7 +68,7 @@ impl Alarms {
             |alarm: &AlarmMember| request.member_id == 0 || request.member_id == alarm.member_id;
         let any_type = request.alarm() == AlarmType::None;
         let kind = |alarm: &AlarmMember| any_type || request.alarm == alarm.alarm;
-        self.0.iter().filter(|alarm| member(alarm) && kind(alarm)).copied().collect()
+        self.raised.iter().filter(|alarm| member(alarm) && kind(alarm)).copied().collect()
     }
 
     /// Refuses an operation that the raised alarms forbid. The rules depend on the cluster's
@@ -61,26 +89,26 @@ impl Alarms {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.raised.is_empty()
     }
 
     /// Whether any member has this kind of alarm.
     pub(crate) fn has(&self, alarm: AlarmType) -> bool {
-        self.member_with(alarm).is_some()
+        self.members_with(alarm).next().is_some()
     }
 
-    /// The id of a member that has this kind of alarm.
-    pub(crate) fn member_with(&self, alarm: AlarmType) -> Option<u64> {
-        self.0.iter().find(|raised| raised.alarm() == alarm).map(|raised| raised.member_id)
+    /// The ids of the members that have this kind of alarm.
+    pub(crate) fn members_with(&self, alarm: AlarmType) -> impl Iterator<Item = u64> {
+        self.raised.iter().filter(move |it| it.alarm() == alarm).map(|it| it.member_id)
     }
 
     pub(crate) fn is_raised(&self, alarm: AlarmMember) -> bool {
-        self.0.binary_search(&alarm).is_ok()
+        self.raised.binary_search(&alarm).is_ok()
     }
 
     /// One line for each alarm, in the format of etcd's `StatusResponse.errors`.
     pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
-        self.0
+        self.raised
             .iter()
             .map(|raised| format!("memberID:{} alarm:{} ", raised.member_id, raised.alarm().name()))
     }

@@ -293,6 +293,9 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     let roster = Roster { index: 4, members: enrolled.clone() };
     samples.push(("an enrolment", Command { enrolled, ..Command::default() }.encode_to_vec()));
     samples.push(("slot 7, a roster", roster.encode_to_vec()));
+    let mut for_disk = AppliedState::default();
+    for_disk.alarms.raise_for_disk(3);
+    samples.push(("an alarm for a disk", for_disk.encode_to_vec()));
     samples
 }
 
@@ -307,7 +310,6 @@ pub fn show_record(record: &Record, name: &dyn Fn(u64) -> String) -> String {
         Record::Set { slot: slot::BOOTS, .. } => "run".into(),
         Record::Set { slot: slot::KNOWN_BOOTS, .. } => "known boot".into(),
         Record::Set { slot: slot::PRIVATE_KEY, .. } => "key".into(),
-        Record::Set { slot: slot::ALARM, .. } => "alarm note".into(),
         Record::Set { slot: slot::ROSTER, .. } => "roster".into(),
         Record::Set { slot: slot::STORED, value } => {
             match <Stored as prost::Message>::decode(value.as_ref()) {

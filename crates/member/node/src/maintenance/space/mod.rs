@@ -2,17 +2,18 @@
 //! the voters has room. Otherwise, and at the quota, this member raises the NOSPACE alarm while
 //! there is still space for raft's own records, deletions and compactions.
 //!
-//! [`disk`] has the condition of this member's disk, [`peers`] that of the others, and [`alarm`]
-//! the progress of this member's alarm.
+//! [`disk`] has the condition of this member's disk, [`peers`] that of the others. [`alarm`]
+//! decides when this member raises its alarm, and [`disarming`] when it disarms it.
 
 pub(crate) mod alarm;
+pub(crate) mod disarming;
 pub(crate) mod disk;
-pub(crate) mod note;
 pub(crate) mod peers;
 
 use api::identity::RaftId;
 
 use self::alarm::{Alarm, Cause};
+use self::disarming::Disarming;
 use self::disk::DiskCondition;
 use self::peers::PeerDisks;
 use crate::local::clock::Time;
@@ -27,6 +28,11 @@ pub(crate) struct Space {
     pub(crate) disk: DiskCondition,
     pub(crate) peers: PeerDisks,
     pub(crate) alarm: Alarm,
+    pub(crate) disarming: Disarming,
+    /// The time from which this leader may again disarm the alarms of removed members.
+    pub(crate) disarms_removed_at: Time,
+    /// Whether the last notice for the host's log has said that NOSPACE is raised.
+    pub(crate) is_alarm_noticed: bool,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
     pub(crate) transferred_at: Option<Time>,
     /// What the next purge would free. It is counted only while readers hold it in tight space.

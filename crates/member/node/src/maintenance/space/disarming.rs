@@ -1,0 +1,112 @@
+//! Decides when this member disarms the alarm that it has raised for its disk. A disk at its limit
+//! often has room for a moment, so the room has to last for a pause, which depends on its evidence.
+
+use crate::local::clock::Time;
+
+/// The pause for room that is measured, or that a compaction has made.
+const PAUSE_MS: u64 = 2000;
+
+/// The pause for a disk that takes writes, but is measured to be nearly full.
+const SCARCE_PAUSE_MS: u64 = 60_000;
+
+/// The pauses before the first and each further attempt without a measurement.
+const GROWING_PAUSES_MS: [u64; 4] = [PAUSE_MS, 16_000, 64_000, 256_000];
+
+/// An alarm that has stayed away so long does not count as having returned.
+const RECOVERED_MS: u64 = 60_000;
+
+/// The evidence that the cluster has room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Relief {
+    /// This disk has ample free space, or a majority of other voters has room and no alarm.
+    Measured,
+    /// This disk takes writes, but has little free space.
+    Scarce,
+    /// Only an attempt can tell: the host cannot measure, or the member is left behind and may
+    /// never apply its own disarming.
+    Unknown,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Disarming {
+    /// The time since which the cluster has had room.
+    relieved_at: Option<Time>,
+    attempts: usize,
+    attempted_at: Time,
+    /// The compacted revision when the alarm was last raised or disarmed; `None` after a start.
+    compact_revision: Option<i64>,
+}
+
+impl Disarming {
+    /// Records that the alarm is proposed. Only a host that cannot measure its disk counts the
+    /// attempts of earlier incidents.
+    pub(crate) fn record_alarm(&mut self, is_measured: bool, compact_revision: i64, now: Time) {
+        if is_measured || now.since(self.attempted_at) >= RECOVERED_MS {
+            self.attempts = 0;
+        }
+        self.compact_revision = Some(compact_revision);
+    }
+
+    /// Records whether the alarm is raised for the disk although the cluster has room.
+    pub(crate) fn set_relieved(&mut self, is_relieved: bool, now: Time) {
+        self.relieved_at = is_relieved.then(|| self.relieved_at.unwrap_or(now));
+    }
+
+    /// Returns whether to disarm the alarm now, and counts that attempt.
+    pub(crate) fn attempt(&mut self, relief: Relief, compact_revision: i64, now: Time) -> bool {
+        let pause_ms = match relief {
+            _ if self.compact_revision != Some(compact_revision) => PAUSE_MS,
+            Relief::Measured => PAUSE_MS,
+            Relief::Scarce => SCARCE_PAUSE_MS,
+            Relief::Unknown => GROWING_PAUSES_MS[self.attempts.min(GROWING_PAUSES_MS.len() - 1)],
+        };
+        let is_due = self.relieved_at.take_if(|since| *since + pause_ms <= now).is_some();
+        if is_due {
+            self.attempts += 1;
+            self.attempted_at = now;
+            self.compact_revision = Some(compact_revision);
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds for which each of five alarms in a row outlasts the full disk.
+    fn pauses(relief: Relief, is_measured: bool, compactions: i64) -> [u64; 5] {
+        let mut disarming = Disarming::default();
+        let mut now = Time::at(0);
+        [(); 5].map(|()| {
+            let began = now;
+            disarming.record_alarm(is_measured, 0, now);
+            disarming.set_relieved(true, now);
+            while !disarming.attempt(relief, compactions, now) {
+                now = now + 1000;
+            }
+            now.since(began) / 1000
+        })
+    }
+
+    #[test]
+    fn the_pause_grows_only_without_a_measurement_or_a_compaction() {
+        assert_eq!(pauses(Relief::Measured, true, 0), [2; 5]);
+        assert_eq!(pauses(Relief::Scarce, true, 0), [60; 5]);
+        assert_eq!(pauses(Relief::Unknown, true, 0), [2; 5]);
+        assert_eq!(pauses(Relief::Unknown, false, 0), [2, 16, 64, 256, 256]);
+        assert_eq!(pauses(Relief::Scarce, true, 1), [2; 5]);
+        assert_eq!(pauses(Relief::Unknown, false, 1), [2; 5]);
+    }
+
+    #[test]
+    fn a_member_that_never_applies_its_disarming_repeats_it_less_and_less() {
+        let mut disarming = Disarming::default();
+        let attempts = (0..400).filter(|second| {
+            let now = Time::at(second * 1000);
+            disarming.set_relieved(true, now);
+            disarming.attempt(Relief::Unknown, 0, now)
+        });
+        assert_eq!(attempts.collect::<Vec<_>>(), [2, 19, 84, 341]);
+    }
+}
