@@ -24,6 +24,9 @@ const HASH_ROUNDS: u64 = 100;
 /// The time by which a request is in the log, or has timed out.
 const REQUEST_LIFE_MS: f64 = 8000.0;
 
+/// The interval at which the free space of the disk is measured.
+const MEASURE_INTERVAL_MS: f64 = 1000.0;
+
 /// The result of a step of a job.
 #[wasm_bindgen]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,8 @@ pub struct Member {
     reserved_request_bytes: usize,
     /// The time of the last request that needed more than half of that space.
     large_request_at: f64,
+    /// The disk and the time of its last measurement. A member that sleeps measures nothing.
+    measured: Option<(Disk, f64)>,
 }
 
 #[wasm_bindgen]
@@ -119,6 +124,7 @@ impl Member {
             has_low_memory: profile.has_low_memory,
             reserved_request_bytes: if profile.has_small_files { 0 } else { usize::MAX },
             large_request_at: now,
+            measured: (!profile.is_store).then(|| (disk.clone(), f64::NEG_INFINITY)),
         };
         member.drain(now);
         Ok(member)
@@ -172,6 +178,7 @@ impl Member {
 
     /// Runs the node with all inputs since the last turn, and handles its outputs.
     pub fn turn(&mut self, now: f64) {
+        self.measure_disk(now);
         self.drain(now);
         if !self.has_low_memory {
             heap::keep_headroom();
@@ -426,6 +433,16 @@ impl Member {
         }
         if self.journal.needs_retry() {
             self.host.want_sync();
+        }
+    }
+
+    /// Reports the free space of the disk to the node, if a measurement is due.
+    fn measure_disk(&mut self, now: f64) {
+        if let Some((disk, at)) = &mut self.measured
+            && (now - *at).abs() >= MEASURE_INTERVAL_MS
+        {
+            *at = now;
+            self.node.set_disk_free(disk.free_bytes());
         }
     }
 

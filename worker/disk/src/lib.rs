@@ -29,6 +29,10 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = closesHandles)]
     fn closes_handles(this: &Files) -> Option<bool>;
 
+    /// The free bytes of the disk, if the host can measure them.
+    #[wasm_bindgen(method, getter, js_name = freeBytes)]
+    fn free_bytes(this: &Files) -> Option<f64>;
+
     /// The names of the existing files.
     #[wasm_bindgen(method, catch)]
     fn names(this: &Files) -> Result<Vec<String>, JsValue>;
@@ -85,6 +89,12 @@ impl Disk {
     #[must_use]
     pub fn is_memory(&self) -> bool {
         matches!(self.0, Kind::Memory(_))
+    }
+
+    /// Measures the free bytes of the disk, if the host can.
+    #[must_use]
+    pub fn free_bytes(&self) -> Option<u64> {
+        self.files()?.free_bytes().map(|bytes| bytes as u64)
     }
 
     /// Records that the log has begun, so that its loss is noticed even before the first flush.

@@ -42,7 +42,8 @@ const PATIENCE_MS = 5000;
 const WAITING_PATHS = ['/v3/lock/lock', '/v3/election/campaign'];
 /** The way out for a full directory of `open`, which has no operator. */
 const FREE_SPACE =
-  'open() keeps all history, unlike openStore(). To go on, delete keys, and run ' +
+  'the disk is full, or the quota is reached. If you free the disk, writes go on by themselves. ' +
+  'open() keeps all history, unlike openStore(). To make room in it, delete keys, and run ' +
   '`await etcd.compact((await etcd.status()).revision, { physical: true }); ' +
   "for (const alarm of (await etcd.call('maintenance/alarm')).alarms ?? []) " +
   "await etcd.call('maintenance/alarm', { ...alarm, action: 'DEACTIVATE' })`";

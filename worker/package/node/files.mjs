@@ -7,6 +7,7 @@ import {
 import { dirname, join } from 'node:path';
 
 import { replaceDatabaseLink } from './database-link.js';
+import { freeBytes } from './free-space.js';
 import { isLockFile, own } from './owner.js';
 
 // The files with a member's data. The directory may have others, too.
@@ -195,6 +196,10 @@ export class NodeFiles {
       throw error;
     }
     return files;
+  }
+
+  get freeBytes() {
+    return freeBytes(this.#path);
   }
 
   names() {
