@@ -57,7 +57,7 @@ scene(
     await press(tab, 'Send back');
     await tab.says(PANEL, /have changed in the cluster since the copy: app\/b\. /);
     assert.equal(await etcdctl.value('app/a'), '1');
-    await tab.says('[data-change=conflict] .old', /in the cluster: theirs/);
+    await tab.says('[data-change=conflict] .old', /^theirs/);
     await press(tab, 'Take the cluster’s app/b');
     await tab.says(PANEL, /Changes of 2 keys/);
     await press(tab, 'Send back');
