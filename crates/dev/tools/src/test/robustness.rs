@@ -25,9 +25,15 @@ use crate::{compile, root, run};
 const MODULE: &str = "go.etcd.io/etcd/tests/v3";
 
 /// The files of this repository that extend or replace those of etcd's packages.
-const OVERRIDES: [&str; 2] = ["failpoint/kvorum.go", "report/kvorum.go"];
+const OVERRIDES: [&str; 3] = ["client/kvorum.go", "failpoint/kvorum.go", "report/kvorum.go"];
 /// Replacements in etcd's files, as (file, old text, new text).
-const CHANGES: [(&str, &str, &str); 3] = [
+const CHANGES: [(&str, &str, &str); 4] = [
+    // Add watches that are behind to each member's watcher.
+    (
+        "client/watch.go",
+        "\t\t\treturn watchUntilRevision(",
+        "\t\t\tdefer watchFromBehind(ctx, c)()\n\t\t\treturn watchUntilRevision(",
+    ),
     // Do not require gofail's failpoints, which Kvorum lacks, and use free ports, so that
     // concurrent runs do not collide.
     (
