@@ -7,6 +7,7 @@ import { controlWorker, gaps, held, keepTime, locksOf } from '../lib/control.mjs
 import {
   assertBack, firstRead, showNothing, showPrefix, watchNext, watchPage,
 } from '../lib/first_read.mjs';
+import { overwriteAtOnce } from '../lib/keys.mjs';
 import { Register } from '../lib/register.mjs';
 import { HUB_GONE, LONG, scene } from '../lib/scene.mjs';
 import { sleep, until } from '../lib/until.mjs';
@@ -102,9 +103,8 @@ async function play(stage, freeze) {
 /** Puts by the form, also where etcdctl was first, and answers the revision. */
 async function putOver(tab, key, value) {
   await tab.put(key, value);
-  const over = tab.page.getByRole('button', { name: 'Overwrite theirs' });
+  await overwriteAtOnce(tab);
   const revision = await until('an answer', async () => {
-    if (await over.isVisible()) await over.click({ timeout: 1000 });
     const answer = await tab.page.textContent('[data-field=put-answer]');
     return answer.match(/^Put “.*”: .* revision (\d+)/)?.[1];
   });
