@@ -25,18 +25,3 @@ export async function filter(tab, name, value) {
   const field = tab.page.locator(`#${name}`);
   await (typeof value === 'boolean' ? field.setChecked(value) : field.fill(value));
 }
-
-/**
- * Answers each conflict as soon as it is shown, until a put is done. An overwrite replaces only the
- * version that is shown, so it must come before the next write of a busy client.
- */
-export const overwriteAtOnce = ({ page }) =>
-  page.locator('.foot').evaluate((foot) => {
-    const answer = () => {
-      if (foot.dataset.outcome === 'done') observer.disconnect();
-      else if (foot.dataset.outcome === 'refused') foot.querySelector('.danger')?.click();
-    };
-    const observer = new MutationObserver(answer);
-    observer.observe(foot, { attributes: true, childList: true, subtree: true });
-    answer();
-  });

@@ -24,6 +24,7 @@ export class Register {
 
   async write() {
     while (this.going) {
+      await this.otherWriter;
       const revision = await this.ask('put', this.key, String(this.writes));
       if (revision) this.writes += 1;
       this.acknowledged(revision);

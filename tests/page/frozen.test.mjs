@@ -7,7 +7,6 @@ import { controlWorker, gaps, held, keepTime, locksOf } from '../lib/control.mjs
 import {
   assertBack, firstRead, showNothing, showPrefix, watchNext, watchPage,
 } from '../lib/first_read.mjs';
-import { overwriteAtOnce } from '../lib/keys.mjs';
 import { Register } from '../lib/register.mjs';
 import { HUB_GONE, LONG, scene } from '../lib/scene.mjs';
 import { sleep, until } from '../lib/until.mjs';
@@ -62,7 +61,10 @@ async function play(stage, freeze) {
   const thaw = await freeze(browser, tab, control);
   const begun = performance.now();
   // The others go on. What the page is told last it does when it runs again, first.
-  register.acknowledged(await putOver(witness, 'k', 'without it'));
+  // The register waits: an overwrite replaces only the version that the page shows.
+  const put = putOver(witness, 'k', 'without it');
+  register.otherWriter = put.catch(() => {});
+  register.acknowledged(await put);
   // Those who ask through the hub are served, too, once it has noticed.
   const { writes: before } = register;
   await until('a put by etcdctl', () => register.writes > before);
@@ -103,8 +105,9 @@ async function play(stage, freeze) {
 /** Puts by the form, also where etcdctl was first, and answers the revision. */
 async function putOver(tab, key, value) {
   await tab.put(key, value);
-  await overwriteAtOnce(tab);
+  const over = tab.page.getByRole('button', { name: 'Overwrite theirs' });
   const revision = await until('an answer', async () => {
+    if (await over.isVisible()) await over.click({ timeout: 1000 });
     const answer = await tab.page.textContent('[data-field=put-answer]');
     return answer.match(/^Put “.*”: .* revision (\d+)/)?.[1];
   });
