@@ -104,11 +104,13 @@ impl<'a, M: Member> Queue<'a, M> {
 
     /// Waits until all keys that are older than `queued` are deleted. Fails as soon as its own is.
     async fn wait(&self, queued: &QueuedKey) -> Result<ResponseHeader> {
+        let mut watch_error = None;
         loop {
             // This read finds a free lock, and shows that the caller may read the whole queue.
             let read = RangeRequest { limit: 1, keys_only: true, ..self.all() };
+            let read = call_typed(self.member, read.into()).await;
             let RangeResponse { header, kvs, more, .. } =
-                call_typed(self.member, read.into()).await?;
+                read.map_err(|error| watch_error.unwrap_or(error))?;
             if !more {
                 let is_queued = kvs.iter().any(|kv| queued.is(kv));
                 return if is_queued { Ok(header) } else { Err(unknown(EXPIRED)) };
@@ -121,7 +123,7 @@ impl<'a, M: Member> Queue<'a, M> {
                     return self.confirm(queued).await.map(|()| header);
                 }
                 Outcome::Gone => return Err(unknown(EXPIRED)),
-                Outcome::Unknown => {}
+                Outcome::Unknown(error) => watch_error = error,
             }
         }
     }

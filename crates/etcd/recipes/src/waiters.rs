@@ -6,7 +6,8 @@
 //! ```
 //!
 //! No task runs in the background. One of the waiters follows the watch, and when it leaves, the
-//! youngest takes over.
+//! youngest takes over. The watch keeps the login of the waiter that has opened it, so only that
+//! waiter fails with it. The others begin again, with their own logins.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -43,7 +44,7 @@ enum Feed<E> {
     Free(Option<E>),
     /// A waiter reads the queue, or has its watch.
     Taken,
-    /// The watch has ended. The waiters fail with this error, or else begin again.
+    /// The watch has ended, and the waiters begin again. See [`Outcome::Unknown`] for the error.
     Ended(Option<Error>),
 }
 
@@ -53,8 +54,9 @@ pub(crate) enum Outcome {
     First(ResponseHeader),
     /// The waiter's own key is deleted.
     Gone,
-    /// The room has lost its watch, for example by a compaction.
-    Unknown,
+    /// The room has lost its watch, for example by a compaction. An error with the code
+    /// `Unavailable` is kept for a waiter that cannot begin again, because callers retry on it.
+    Unknown(Option<Error>),
 }
 
 /// A caller's place in a room. Dropping it leaves the room.
@@ -101,41 +103,38 @@ impl<E: crate::Events> Waiter<'_, E> {
         queued: &QueuedKey,
         revision: i64,
     ) -> Result<Outcome> {
+        let mut is_opener = false;
         loop {
-            if let Some(outcome) = poll_fn(|cx| self.poll(queued, revision, cx.waker())).await? {
+            if let Some(outcome) = poll_fn(|cx| self.poll(queued, revision, cx.waker())).await {
                 return Ok(outcome);
             }
+            is_opener |= matches!(self.feed, Feed::Free(None));
             match self.follow(queue).await {
                 Ok(true) => {}
                 Ok(false) => self.end_room(None),
                 Err(error) => {
-                    // Any other error may be about this caller's login, so the others try theirs.
                     self.end_room((error.code() == Code::Unavailable).then(|| error.clone()));
-                    return Err(error);
+                    if is_opener {
+                        return Err(error);
+                    }
                 }
             }
         }
     }
 
     /// Returns the outcome, or `None` if this waiter has to follow the queue.
-    fn poll(
-        &mut self,
-        queued: &QueuedKey,
-        revision: i64,
-        waker: &Waker,
-    ) -> Poll<Result<Option<Outcome>>> {
+    fn poll(&mut self, queued: &QueuedKey, revision: i64, waker: &Waker) -> Poll<Option<Outcome>> {
         let mut room = lock(&self.room);
         if let Some(outcome) = room.outcome(queued).filter(|_| room.header.revision >= revision) {
-            return Poll::Ready(Ok(Some(outcome)));
+            return Poll::Ready(Some(outcome));
         }
         match &room.feed {
-            Feed::Ended(Some(error)) => return Poll::Ready(Err(error.clone())),
-            Feed::Ended(None) => return Poll::Ready(Ok(Some(Outcome::Unknown))),
+            Feed::Ended(error) => return Poll::Ready(Some(Outcome::Unknown(error.clone()))),
             Feed::Free(_) => std::mem::swap(&mut self.feed, &mut room.feed),
             Feed::Taken => {}
         }
         if matches!(self.feed, Feed::Free(_)) {
-            return Poll::Ready(Ok(None));
+            return Poll::Ready(None);
         }
         let index = room.position(self.id);
         room.waiters[index].1 = waker.clone();

@@ -164,11 +164,37 @@ fn waiters_read_the_queue_again_after_a_compaction() {
     assert_eq!(world.delete(2), [(4, None)]);
 }
 
+/// The errors of a watch whose token has ended: from a member, and from a proxy that resumes it.
+fn login_errors() -> [Error; 2] {
+    [Error::InvalidAuthToken, Error::Unavailable("the watch needs a new token".into())]
+}
+
 #[test]
-fn all_waiters_fail_if_the_member_is_unavailable_and_only_one_for_its_login() {
+fn only_the_waiter_that_has_opened_the_watch_fails_with_it() {
+    for error in login_errors() {
+        let mut world = World::with_waiters(4);
+        world.broadcast(&ServerMessage::Lost(error.clone()));
+        assert_eq!(world.settle(), [(2, Some(error.text().into()))]);
+        assert_eq!([world.delete(2), world.delete(1)], [vec![], vec![(3, None)]]);
+    }
+}
+
+#[test]
+fn no_waiter_fails_with_the_watch_of_one_that_has_left() {
+    for error in login_errors() {
+        let mut world = World::with_waiters(4);
+        assert_eq!(world.delete(1), [(2, None)]);
+        world.broadcast(&ServerMessage::Lost(error));
+        assert_eq!(world.settle(), []);
+        assert_eq!([world.delete(2), world.delete(3)], [[(3, None)], [(4, None)]]);
+    }
+}
+
+#[test]
+fn waiters_that_cannot_begin_again_hear_that_the_member_was_unavailable() {
     let mut world = World::with_waiters(4);
-    world.broadcast(&ServerMessage::Lost(Error::InvalidAuthToken));
-    assert_eq!(world.settle(), [(2, Some(Error::InvalidAuthToken.text().into()))]);
+    world.is_expired = true;
     world.broadcast(&ServerMessage::Lost(Error::NoLeader));
-    assert_eq!(world.settle(), [3, 4].map(|waiter| (waiter, Some(Error::NoLeader.text().into()))));
+    let failed = [2, 3, 4].map(|waiter| (waiter, Some(Error::NoLeader.text().into())));
+    assert_eq!(world.settle(), failed);
 }
