@@ -253,7 +253,13 @@ export class Gateway {
       pulse.hear();
       const lines = (rest.trimStart() + decoder.decode(value, { stream: true })).split('\n');
       rest = lines.pop();
-      for (const line of lines) if (line.trim()) say(JSON.parse(line));
+      try {
+        for (const line of lines) if (line.trim()) say(JSON.parse(line));
+      } catch (error) {
+        // Nothing aborts the signal once this method has ended.
+        reader.cancel().catch(() => {});
+        throw error;
+      }
     }
   }
 

@@ -3,16 +3,37 @@
 
 /** @typedef {(AbortSignal | undefined)[]} Sources */
 
-/** @type {WeakMap<AbortSignal, Set<() => void>>} Node warns of many listeners, so each source has one. */
+/**
+ * Node warns of many listeners, so each source has one for all its dependents.
+ *
+ * @type {WeakMap<AbortSignal, { aborts: Set<() => void>, listener: () => void }>}
+ */
 const dependents = new WeakMap();
 
-/** @param {AbortSignal} source */
-function dependentsOf(source) {
-  let all = dependents.get(source);
-  if (all) return all;
-  dependents.set(source, (all = new Set()));
-  source.addEventListener('abort', () => all.forEach((abort) => abort()));
-  return all;
+/** @param {AbortSignal} source @param {() => void} abort */
+function addDependent(source, abort) {
+  const known = dependents.get(source);
+  if (known) {
+    known.aborts.add(abort);
+    return;
+  }
+  const aborts = new Set([abort]);
+  const listener = () => aborts.forEach((each) => each());
+  dependents.set(source, { aborts, listener });
+  source.addEventListener('abort', listener);
+}
+
+/**
+ * The listener goes with the last dependent: a runtime keeps a signal of `AbortSignal.timeout` or
+ * `AbortSignal.any` in memory while it has a listener.
+ *
+ * @param {AbortSignal} source @param {() => void} abort
+ */
+function removeDependent(source, abort) {
+  const known = dependents.get(source);
+  if (!known?.aborts.delete(abort) || known.aborts.size > 0) return;
+  dependents.delete(source);
+  source.removeEventListener('abort', known.listener);
 }
 
 /**
@@ -24,13 +45,13 @@ function dependentsOf(source) {
 export function linkSignals(given) {
   const sources = given.filter((source) => source !== undefined);
   const controller = new AbortController();
-  const unlink = () => sources.forEach((source) => dependents.get(source)?.delete(abort));
+  const unlink = () => sources.forEach((source) => removeDependent(source, abort));
   const abort = () => {
     unlink();
     controller.abort(sources.find((source) => source.aborted)?.reason);
   };
   if (sources.some((source) => source.aborted)) abort();
-  else for (const source of sources) dependentsOf(source).add(abort);
+  else for (const source of sources) addDependent(source, abort);
   return { signal: controller.signal, unlink };
 }
 

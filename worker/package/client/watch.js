@@ -70,15 +70,6 @@ export class Watch {
   constructor({ way, namespace }, retries, key, options = {}, whole = false, closedBy = undefined, clusterId = undefined) {
     this.#clusterId = clusterId;
     this.#way = way;
-    if (closedBy) {
-      const { signal: closed, unlink } = linkSignals(closedBy);
-      this.#closed = closed;
-      this.#unlink = unlink;
-      closed.onabort = () => {
-        if (isKind(closed.reason, 'Closed')) this.#finish(this.#endsQuietly ? undefined : closed.reason);
-        else if (this.#pause && this.#endsQuietly) this.#finish();
-      };
-    }
     this.#retries = retries;
     this.#whole = whole;
     this.#form = { asBytes: options.bytes, prefixBytes: namespace.length };
@@ -90,6 +81,16 @@ export class Watch {
       filters: [...(options.noPut ? ['NOPUT'] : []), ...(options.noDelete ? ['NODELETE'] : [])],
       fragment: true,
     };
+    // Only now, because a watch whose key is refused must leave nothing with the client.
+    if (closedBy) {
+      const { signal: closed, unlink } = linkSignals(closedBy);
+      this.#closed = closed;
+      this.#unlink = unlink;
+      closed.onabort = () => {
+        if (isKind(closed.reason, 'Closed')) this.#finish(this.#endsQuietly ? undefined : closed.reason);
+        else if (this.#pause && this.#endsQuietly) this.#finish();
+      };
+    }
     way.hold(1);
     // Who does not wait for it need not hear that it failed.
     this.ready.catch(() => {}).then(() => way.hold(-1));
