@@ -60,8 +60,13 @@ pub fn documents<T: DeserializeOwned>(text: &[u8]) -> impl Iterator<Item = Resul
     })
 }
 
-/// The bytes that further values may take; `None` once they are exceeded.
-struct Budget(Cell<Option<usize>>);
+struct Budget {
+    /// The bytes that further values may take; `None` once they are exceeded.
+    left: Cell<Option<usize>>,
+    /// The longest run of digits in the text. A number that is a key may be kept as its text, whose
+    /// length the parser does not tell.
+    number_bytes: usize,
+}
 
 impl Budget {
     fn of(text: &[u8]) -> Self {
@@ -70,11 +75,13 @@ impl Budget {
             // Without aliases, memory grows no faster than the text.
             false => usize::MAX,
         };
-        Self(Cell::new((!has_long_tag_prefix(text)).then_some(bytes)))
+        let left = Cell::new((!has_long_tag_prefix(text)).then_some(bytes));
+        let digits = text.split(|byte| !byte.is_ascii_digit()).map(<[u8]>::len);
+        Self { left, number_bytes: digits.max().unwrap_or(0) }
     }
 
     fn check(&self) -> Result<(), Error> {
-        self.0.get().map(drop).ok_or(Error::TooLarge)
+        self.left.get().map(drop).ok_or(Error::TooLarge)
     }
 
     fn measure(&self, document: Deserializer<'_>) -> Result<(), Error> {
@@ -85,7 +92,7 @@ impl Budget {
     }
 
     fn spend<E: de::Error>(&self, bytes: usize) -> Result<(), E> {
-        self.0.set(self.0.get().and_then(|left| left.checked_sub(bytes)));
+        self.left.set(self.left.get().and_then(|left| left.checked_sub(bytes)));
         self.check().map_err(E::custom)
     }
 }
@@ -107,11 +114,11 @@ impl<'de> DeserializeSeed<'de> for &Budget {
     }
 }
 
-/// Accepts the values that take no more than [`VALUE_BYTES`].
-macro_rules! accept {
-    ($($method:ident($($type:ty)?)),*) => {
-        $(fn $method<E>(self $(, _: $type)?) -> Result<(), E> {
-            Ok(())
+/// Measures each type of number.
+macro_rules! numbers {
+    ($($method:ident($type:ty)),*) => {
+        $(fn $method<E: de::Error>(self, _: $type) -> Result<(), E> {
+            self.spend(self.number_bytes)
         })*
     };
 }
@@ -123,8 +130,19 @@ impl<'de> Visitor<'de> for &Budget {
         formatter.write_str("any value")
     }
 
-    accept!(visit_unit(), visit_none(), visit_bool(bool), visit_f64(f64));
-    accept!(visit_i64(i64), visit_u64(u64), visit_i128(i128), visit_u128(u128));
+    numbers!(visit_i64(i64), visit_u64(u64), visit_i128(i128), visit_u128(u128), visit_f64(f64));
+
+    fn visit_unit<E>(self) -> Result<(), E> {
+        Ok(())
+    }
+
+    fn visit_none<E>(self) -> Result<(), E> {
+        Ok(())
+    }
+
+    fn visit_bool<E>(self, _: bool) -> Result<(), E> {
+        Ok(())
+    }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<(), E> {
         self.spend(text.len())
@@ -191,7 +209,8 @@ mod tests {
         let tags = copies(&format!("!{long} a"), 1000);
         let in_documents = format!("---\n{}", copies(&long, 150)).repeat(2);
         let prefixes = format!("%TAG !e! {long}\n---\n{}", "- !e!a b\n".repeat(1000));
-        for text in [nested, mappings, tags, in_documents, prefixes] {
+        let keys = format!("- &a 0.{}\n{}", "1".repeat(100_000), "- *a : b\n".repeat(1000));
+        for text in [nested, mappings, tags, in_documents, prefixes, keys] {
             assert!(is_too_large(&text), "{text:.20}");
         }
     }
