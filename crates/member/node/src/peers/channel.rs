@@ -74,6 +74,8 @@ pub(crate) struct Channel {
     /// The handshakes that wait for their response, by the ids of their sessions.
     initiated: VecDeque<(u64, Initiator)>,
     initiated_at: Option<Time>,
+    /// The nonce at which the session of such a handshake begins.
+    first_nonce: u64,
     waiting: Vec<PlainFrame>,
     /// The peer's sessions, by growing id.
     pub(crate) receiving: Vec<(u64, Session)>,
@@ -95,6 +97,14 @@ impl Channel {
         self.initiated_at = Some(now);
     }
 
+    /// Lets the sessions of the waiting handshakes begin at a random nonce. Another copy of this
+    /// memory may get the same responses, and so the same keys.
+    pub(crate) fn skip_first_nonces(&mut self, entropy: &Entropy) {
+        if !self.initiated.is_empty() {
+            self.first_nonce = entropy.number() >> 1;
+        }
+    }
+
     /// Takes the response to a handshake, and returns the frames that have waited for it.
     pub(crate) fn finish(&mut self, id: u64, response: &[u8]) -> Vec<PlainFrame> {
         let Some(index) = self.initiated.iter().position(|(own, _)| *own == id) else {
@@ -104,7 +114,7 @@ impl Channel {
             Some(Ok((session, _))) => {
                 self.initiated.drain(..index);
                 (self.sending, self.needs_renewal) =
-                    (Some(Sending { id, session, nonce: 0 }), false);
+                    (Some(Sending { id, session, nonce: self.first_nonce }), false);
                 return std::mem::take(&mut self.waiting);
             }
             Some(Err(handshake)) => self.initiated.insert(index, (id, handshake)),

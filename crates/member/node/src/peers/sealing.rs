@@ -133,6 +133,7 @@ impl Peers {
         for sending in channels.iter_mut().filter_map(|(_, channel)| channel.sending.as_mut()) {
             sending.skip_nonces(entropy);
         }
+        channels.iter_mut().for_each(|(_, channel)| channel.skip_first_nonces(entropy));
         for session in self.links.iter_mut().filter_map(|(_, link)| link.session.as_mut()) {
             session.skip_nonces(entropy);
         }

@@ -100,3 +100,26 @@ fn handshakes_without_a_response_are_repeated_less_often() {
     }
     assert_eq!(begun, [0, 300, 600, 1800, 3000]);
 }
+
+#[test]
+fn copies_that_resume_during_a_handshake_share_no_nonce() {
+    let [own, remote] = [b"1", b"2"].map(|name| KeyPair::derive(1, name));
+    let keys = StaticKeys::new(&own, remote.public()).expect("a valid key");
+    let remote_keys = StaticKeys::new(&remote, own.public()).expect("a valid key");
+    let initiate = || keys.initiate(&Entropy::seeded(1), &[], &[]).expect("it fits");
+    let received = remote_keys.receive(&Entropy::seeded(2), &[], &initiate().1);
+    let (_, response) = received.and_then(|(it, _)| it.respond(&[])).expect("a response");
+    let [one, other] = [3, 4].map(|seed| {
+        let mut peers = peers_with_handshake(None);
+        let id = (1, Boot { counter: 1, nonce: 1 }, remote.public());
+        peers.noise.channel(id).add_initiated(1, initiate().0, Time::at(0));
+        peers.noise.entropy = Entropy::seeded(seed);
+        peers.skip_nonces();
+        let channel = peers.noise.channel(id);
+        channel.finish(1, &response);
+        let route = api::frame::Route::Names { from: "1".into(), to: "2".into() };
+        let frame = channel::PlainFrame { route, body: b"same".into(), kind: 0 };
+        channel.sending.as_mut().expect("a session").seal(&frame)
+    });
+    assert_ne!(one, other);
+}
