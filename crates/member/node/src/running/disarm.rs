@@ -1,30 +1,26 @@
 //! Disarms the NOSPACE alarms that need no operator: this member's own for its disk, and those of
-//! removed members. Also tells the host's log when NOSPACE begins and ends.
+//! members that cannot disarm theirs. Also tells the host's log when NOSPACE begins and ends.
 
 use api::identity::RaftId;
 use api::maintenance::{AlarmAction, AlarmType};
 
 use super::space::{Disk, no_space_alarm};
 use crate::local::notice::Notice;
-use crate::maintenance::space::alarm::{RETRY_MS, Situation};
 use crate::maintenance::space::disarming::Relief;
 
 impl Disk<'_> {
-    /// Disarms this member's alarm for its disk, once the cluster has had room for a while. A
+    /// Disarms this member's alarm for its disk, once the disk has had room for a while. A
     /// member without an operator has [another rule](super::quota).
     pub(super) fn disarm_own(&mut self, is_catching_up: bool) {
-        let (me, now, situation) = (self.raft.id(), self.local.now(), self.situation());
+        let (me, now) = (self.raft.id(), self.local.now());
         // The pause also gives the leader time to tell a member that returns what it has missed.
-        let may_disarm = self.state.alarms.is_for_disk(me)
+        let is_relieved = self.state.alarms.is_for_disk(me)
             && self.local.policies.has_operator()
-            && self.raft.leader() != 0;
-        let is_relieved =
-            may_disarm && matches!(situation, Situation::Room | Situation::LeftBehind);
+            && self.raft.leader() != 0
+            && !self.space.disk.is_low();
         self.space.disarming.set_relieved(is_relieved, now);
-        // Entries that are still to be applied may give the alarm another cause. A member that is
-        // left behind cannot wait for them.
-        let is_behind = is_catching_up || self.state.applied < self.raft.commit();
-        if !is_relieved || is_behind && situation == Situation::Room {
+        // Entries that are still to be applied may give the alarm another cause.
+        if !is_relieved || is_catching_up || self.state.applied < self.raft.commit() {
             return;
         }
         let relief = self.relief();
@@ -35,9 +31,7 @@ impl Disk<'_> {
 
     fn relief(&self) -> Relief {
         let Self { local, state, raft, space, .. } = self;
-        let Some(free) = space.disk.free_bytes.filter(|_| !space.disk.is_low()) else {
-            return Relief::Unknown;
-        };
+        let Some(free) = space.disk.free_bytes else { return Relief::Unknown };
         let confined = state.store.base().filter(|base| base.room().is_some());
         let growth = confined.map_or(0, |base| base.growth());
         let is_ample = free >= growth + local.config.limits.reserve_bytes() / 2;
@@ -49,17 +43,31 @@ impl Disk<'_> {
         }
     }
 
-    /// Lets a leader disarm the alarm of a removed member, which cannot do so itself.
-    pub(super) fn disarm_removed(&mut self) {
-        let (state, now) = (self.state, self.local.now());
-        if !self.raft.is_leader() || now < self.space.disarms_removed_at {
-            return;
+    /// Lets a leader disarm the alarms that have been [orphans](Self::is_orphan) for a while.
+    pub(super) fn disarm_orphans(&mut self) {
+        let members = self.state.alarms.members_with(AlarmType::NoSpace).map(RaftId);
+        let orphans: Vec<_> =
+            members.filter(|id| self.raft.is_leader() && self.is_orphan(*id)).collect();
+        let now = self.local.now();
+        self.space.disarming.set_orphaned(!orphans.is_empty(), now);
+        if self.state.applied >= self.raft.commit() && self.space.disarming.attempt_orphans(now) {
+            for member in orphans {
+                self.propose_no_space(member, AlarmAction::Deactivate, false);
+            }
         }
-        let members = state.alarms.members_with(AlarmType::NoSpace).map(RaftId);
-        for member in members.filter(|id| state.members.is_removed(*id)) {
-            self.space.disarms_removed_at = now + RETRY_MS;
-            self.propose_no_space(member, AlarmAction::Deactivate, false);
-        }
+    }
+
+    /// Whether a member's alarm is needless, and that member cannot disarm it: it was removed, or
+    /// a majority has room without its full disk. With such a disk it may never apply the entry of
+    /// its alarm, or a later one that gives the alarm another cause.
+    fn is_orphan(&self, member: RaftId) -> bool {
+        let Self { local, state, raft, space, .. } = self;
+        let is_full =
+            |id| if id == raft.id() { space.disk.is_low() } else { space.peers.is_full(id) };
+        let has_room = |id| !is_full(id) && (id == raft.id() || local.peers.up_since(id).is_some());
+        let is_left_behind =
+            is_full(member) && space.peers.suffice_without(member, &state.members, has_room);
+        state.members.is_removed(member) || state.alarms.is_for_disk(member) && is_left_behind
     }
 
     /// Notifies the host when the first NOSPACE alarm is raised, and when the last one has ended.

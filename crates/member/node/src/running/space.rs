@@ -81,7 +81,7 @@ impl Disk<'_> {
         super::deletions::report(self.local, self.state, self.space);
         self.advance_alarm();
         self.disarm_own(is_catching_up);
-        self.disarm_removed();
+        self.disarm_orphans();
         self.notice_alarms();
     }
 
@@ -94,12 +94,11 @@ impl Disk<'_> {
             has_leader: self.raft.leader() != 0,
         };
         let Some(cause) = self.space.alarm.advance(facts, now) else { return };
-        let is_measured = self.space.disk.free_bytes.is_some();
-        self.space.disarming.record_alarm(is_measured, self.state.store.compact_revision(), now);
+        self.space.disarming.record_alarm(self.state.store.compact_revision(), now);
         self.propose_no_space(me, AlarmAction::Activate, cause == Cause::Disk);
     }
 
-    pub(super) fn situation(&self) -> Situation {
+    fn situation(&self) -> Situation {
         let Self { local, state, raft, space, .. } = self;
         let is_up = |id| local.peers.up_since(id).is_some();
         match () {

@@ -10,7 +10,7 @@
 
 use crate::local::clock::Time;
 
-/// The time after which a change of an alarm is proposed again if it was not applied.
+/// The time after which the alarm is proposed again if it was not applied.
 pub(crate) const RETRY_MS: u64 = 2000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,6 @@
-//! Decides when this member disarms the alarm that it has raised for its disk. A disk at its limit
-//! often has room for a moment, so the room has to last for a pause, which depends on its evidence.
+//! Decides when this member disarms the alarm that it has raised for its disk, and when a leader
+//! disarms those of others. A disk at its limit often has room for a moment, so the room has to
+//! last for a pause, which depends on its evidence.
 
 use crate::local::clock::Time;
 
@@ -22,32 +23,32 @@ pub(crate) enum Relief {
     Measured,
     /// This disk takes writes, but has little free space.
     Scarce,
-    /// Only an attempt can tell: the host cannot measure, or the member is left behind and may
-    /// never apply its own disarming.
+    /// Only an attempt can tell: the host cannot measure.
     Unknown,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Disarming {
-    /// The time since which the cluster has had room.
+    /// The time since which this member's disk has had room.
     relieved_at: Option<Time>,
     attempts: usize,
     attempted_at: Time,
     /// The compacted revision when the alarm was last raised or disarmed; `None` after a start.
     compact_revision: Option<i64>,
+    /// The time since which this leader has seen alarms that their members cannot disarm.
+    orphaned_at: Option<Time>,
 }
 
 impl Disarming {
-    /// Records that the alarm is proposed. Only a host that cannot measure its disk counts the
-    /// attempts of earlier incidents.
-    pub(crate) fn record_alarm(&mut self, is_measured: bool, compact_revision: i64, now: Time) {
-        if is_measured || now.since(self.attempted_at) >= RECOVERED_MS {
+    /// Records that the alarm is proposed.
+    pub(crate) fn record_alarm(&mut self, compact_revision: i64, now: Time) {
+        if now.since(self.attempted_at) >= RECOVERED_MS {
             self.attempts = 0;
         }
         self.compact_revision = Some(compact_revision);
     }
 
-    /// Records whether the alarm is raised for the disk although the cluster has room.
+    /// Records whether the alarm is raised for the disk although the disk has room.
     pub(crate) fn set_relieved(&mut self, is_relieved: bool, now: Time) {
         self.relieved_at = is_relieved.then(|| self.relieved_at.unwrap_or(now));
     }
@@ -68,6 +69,16 @@ impl Disarming {
         }
         is_due
     }
+
+    /// Records whether this member leads, and sees alarms that their members cannot disarm.
+    pub(crate) fn set_orphaned(&mut self, is_orphaned: bool, now: Time) {
+        self.orphaned_at = is_orphaned.then(|| self.orphaned_at.unwrap_or(now));
+    }
+
+    /// Returns whether to disarm those alarms now. A further attempt follows after another pause.
+    pub(crate) fn attempt_orphans(&mut self, now: Time) -> bool {
+        self.orphaned_at.take_if(|since| *since + PAUSE_MS <= now).is_some()
+    }
 }
 
 #[cfg(test)]
@@ -75,12 +86,12 @@ mod tests {
     use super::*;
 
     /// The seconds for which each of five alarms in a row outlasts the full disk.
-    fn pauses(relief: Relief, is_measured: bool, compactions: i64) -> [u64; 5] {
+    fn pauses(relief: Relief, compactions: i64) -> [u64; 5] {
         let mut disarming = Disarming::default();
         let mut now = Time::at(0);
         [(); 5].map(|()| {
             let began = now;
-            disarming.record_alarm(is_measured, 0, now);
+            disarming.record_alarm(0, now);
             disarming.set_relieved(true, now);
             while !disarming.attempt(relief, compactions, now) {
                 now = now + 1000;
@@ -91,22 +102,10 @@ mod tests {
 
     #[test]
     fn the_pause_grows_only_without_a_measurement_or_a_compaction() {
-        assert_eq!(pauses(Relief::Measured, true, 0), [2; 5]);
-        assert_eq!(pauses(Relief::Scarce, true, 0), [60; 5]);
-        assert_eq!(pauses(Relief::Unknown, true, 0), [2; 5]);
-        assert_eq!(pauses(Relief::Unknown, false, 0), [2, 16, 64, 256, 256]);
-        assert_eq!(pauses(Relief::Scarce, true, 1), [2; 5]);
-        assert_eq!(pauses(Relief::Unknown, false, 1), [2; 5]);
-    }
-
-    #[test]
-    fn a_member_that_never_applies_its_disarming_repeats_it_less_and_less() {
-        let mut disarming = Disarming::default();
-        let attempts = (0..400).filter(|second| {
-            let now = Time::at(second * 1000);
-            disarming.set_relieved(true, now);
-            disarming.attempt(Relief::Unknown, 0, now)
-        });
-        assert_eq!(attempts.collect::<Vec<_>>(), [2, 19, 84, 341]);
+        assert_eq!(pauses(Relief::Measured, 0), [2; 5]);
+        assert_eq!(pauses(Relief::Scarce, 0), [60; 5]);
+        assert_eq!(pauses(Relief::Unknown, 0), [2, 16, 64, 256, 256]);
+        assert_eq!(pauses(Relief::Scarce, 1), [2; 5]);
+        assert_eq!(pauses(Relief::Unknown, 1), [2; 5]);
     }
 }

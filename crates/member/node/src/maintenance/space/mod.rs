@@ -29,8 +29,6 @@ pub(crate) struct Space {
     pub(crate) peers: PeerDisks,
     pub(crate) alarm: Alarm,
     pub(crate) disarming: Disarming,
-    /// The time from which this leader may again disarm the alarms of removed members.
-    pub(crate) disarms_removed_at: Time,
     /// Whether the last notice for the host's log has said that NOSPACE is raised.
     pub(crate) is_alarm_noticed: bool,
     /// The time at which leadership was last transferred because this disk is nearly full or stuck.
