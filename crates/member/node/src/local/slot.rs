@@ -10,7 +10,7 @@
 //!  slot 5  Stored       the current generation of the store, and the beginning of the log
 //!  slot 6               the directory's private key, 32 bytes
 //!  slot 7  Roster       the newest list of members and their keys that was known
-//!  slot 8               reserved: 0.5.0 kept the cause of the member's alarm there
+//!  slot 8  AlarmNote    only read: the cause of the member's alarm, as 0.5.0 has noted it
 //! ```
 
 use bytes::Bytes;
@@ -23,6 +23,7 @@ pub(crate) const KNOWN_BOOTS: u8 = 4;
 pub(crate) const STORED: u8 = 5;
 pub(crate) const PRIVATE_KEY: u8 = 6;
 pub(crate) const ROSTER: u8 = 7;
+pub(crate) const ALARM: u8 = 8;
 
 pub(crate) fn record(slot: u8, value: Vec<u8>) -> Record {
     Record::Set { slot, value: Bytes::from(value) }

@@ -51,8 +51,8 @@ use crate::local::policies::Policies;
 use crate::local::rng::{Rng, mix_all};
 use crate::local::status::Reporter;
 use crate::maintenance::jobs::StoreScheduler;
-use crate::maintenance::space::Space;
 use crate::maintenance::space::disk::LogSpace;
+use crate::maintenance::space::{Space, note};
 use crate::peers::Peers;
 use crate::peers::identity::{Identity, raft_start, roster, stored};
 use crate::peers::noise::Noise;
@@ -145,13 +145,18 @@ impl Node {
             base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
         let applied_state = applied_state.unwrap_or_default();
         let flushed = applied_state.applied;
-        let state = Replicated::new(base, applied_state, config.level)?;
+        let mut state = Replicated::new(base, applied_state, config.level)?;
         // Only a restore gives a store to a directory without a cluster.
         let backup =
             || state.store.base().map_or(0, |_| digest_of_rest(&state.store, &state.users));
         let (identity, mut records) =
             Identity::open(&config, &recovered.slots, boots_kept, backup)?;
         config.token = identity.token().to_owned();
+        if let Some((_, me)) = identity.formed()
+            && note::is_for_disk(&recovered.slots, identity.boot().counter)?
+        {
+            state.alarms.mark_for_disk(me);
+        }
         let raft_start = raft_start(recovered, flushed.index)?;
         let mut rng = Rng::new(mix_all(&[config.seed, config.nonce]));
         let others = config.initial.iter().filter(|name| **name != config.name);

@@ -58,6 +58,14 @@ impl Alarms {
         }
     }
 
+    /// Records that a member's NOSPACE alarm, if it is raised, is for its disk.
+    pub(crate) fn mark_for_disk(&mut self, member: RaftId) {
+        let is_raised = self.members_with(AlarmType::NoSpace).any(|id| id == member.0);
+        if is_raised && !self.is_for_disk(member) {
+            self.for_disk.push(member.0);
+        }
+    }
+
     /// Whether a member has raised its NOSPACE alarm for its disk, and nobody has raised it since.
     pub(crate) fn is_for_disk(&self, member: RaftId) -> bool {
         self.for_disk.contains(&member.0)

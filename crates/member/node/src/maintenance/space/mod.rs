@@ -8,6 +8,7 @@
 pub(crate) mod alarm;
 pub(crate) mod disarming;
 pub(crate) mod disk;
+pub(crate) mod note;
 pub(crate) mod peers;
 
 use api::identity::RaftId;
