@@ -62,7 +62,7 @@ impl NamedKey {
     ) -> Result<Vec<u8>, Refusal> {
         let handshake = self.handshake.take().ok_or_else(wrong)?;
         let (session, payload) = handshake.finish(response).map_err(|_| wrong())?;
-        out.sessions.insert(conn, OrderedSession::new(session));
+        out.begin_session(conn, session);
         (self.is_proven, self.serves) = (true, payload.first() == Some(&1));
         Ok(payload.get(1..).unwrap_or_default().to_vec())
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use api::error::Error;
 use api::frame::{CloseCode, Frame};
 use api::identity::ClusterId;
-use api::noise::OrderedSession;
+use api::noise::{Entropy, OrderedSession, Session};
 use api::session::ServerMessage;
 use api::{Bytes, Message};
 
@@ -35,6 +35,8 @@ pub(crate) struct Outputs {
     ended: Vec<u64>,
     /// The encrypted sessions with members, by connection.
     pub(crate) sessions: BTreeMap<u64, OrderedSession>,
+    /// The nonce at which new sessions begin.
+    first_nonce: u64,
 }
 
 impl Outputs {
@@ -45,6 +47,20 @@ impl Outputs {
     /// Connections that were closed since the last call.
     pub(crate) fn take_ended(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.ended)
+    }
+
+    /// Encrypts the protected frames of a connection from now on.
+    pub(crate) fn begin_session(&mut self, conn: u64, session: Session) {
+        let mut session = OrderedSession::new(session);
+        *session.nonce_mut() = self.first_nonce;
+        self.sessions.insert(conn, session);
+    }
+
+    /// Stops using the nonces that another copy of this memory may use. That copy may also get the
+    /// proofs for the open challenges, and so the same keys for their sessions.
+    pub(crate) fn skip_nonces(&mut self, entropy: &Entropy) {
+        self.sessions.values_mut().for_each(|session| session.skip_nonces(entropy));
+        self.first_nonce = entropy.number() >> 1;
     }
 
     pub(crate) fn send(&mut self, conn: u64, frame: &Frame<'_>) {

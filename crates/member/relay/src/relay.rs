@@ -85,7 +85,7 @@ impl Relay {
             Input::CheckLiveness => self.check_liveness(),
             Input::Resumed => {
                 if let Some((_, entropy)) = &self.key_pair {
-                    self.out.sessions.values_mut().for_each(|session| session.skip_nonces(entropy));
+                    self.out.skip_nonces(entropy);
                 }
             }
             Input::Saved { name } => self.saved(&name, Ok(())),

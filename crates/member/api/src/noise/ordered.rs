@@ -63,7 +63,7 @@ impl OrderedSession {
         Some(frame)
     }
 
-    /// The next nonce, which a simulation of a memory snapshot sets back.
+    /// The next nonce. A relay that has resumed sets it, and so does a simulated memory snapshot.
     pub fn nonce_mut(&mut self) -> &mut u64 {
         &mut self.nonce
     }

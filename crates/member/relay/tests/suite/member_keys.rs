@@ -122,6 +122,11 @@ fn a_connection_under_another_name_replaces_none() {
 
 /// Registers the member `a` on connection 1 by Noise. Before its proof, it gets no request.
 fn session_with_member(relay: &mut Relay) -> OrderedSession {
+    session_after_resumes(relay, 0)
+}
+
+/// Like [`session_with_member`], but the relay resumes so often between challenge and proof.
+fn session_after_resumes(relay: &mut Relay, resumes: usize) -> OrderedSession {
     let (own, entropy) = (pair("member"), Entropy::seeded(1));
     let who = ClientKind::Member(MemberIdentity { name: "a".into(), ..<_>::default() });
     input(relay, Input::Opened { conn: 1, policy: AccessPolicy::All });
@@ -132,6 +137,7 @@ fn session_with_member(relay: &mut Relay) -> OrderedSession {
         panic!()
     };
     assert_eq!(served_by(relay), CONSOLE);
+    (0..resumes).for_each(|_| relay.handle(Input::Resumed));
     let keys = StaticKeys::new(&own, key).expect("a valid key");
     let received = keys.receive(&entropy, &OrderedSession::prologue(challenge), initiation);
     let (session, response) = received.and_then(|(it, _)| it.respond(&[1])).expect("respond");
@@ -159,6 +165,24 @@ fn whoever_passes_on_a_proof_neither_reads_requests_nor_answers_them() {
     let outputs = frame(&mut relay, 1, &answer);
     assert!(outputs.iter().any(|output| matches!(output, Output::Close { conn: 1, .. })));
     assert!(!outputs.contains(&Output::Send { conn: 2, frame: answer.encode().into() }));
+}
+
+#[test]
+fn copies_that_resume_during_a_challenge_share_no_nonce() {
+    // Both copies have the same keys. The second resume makes their random numbers differ.
+    let [one, other] = [1, 2].map(|resumes| {
+        let mut relay = hub();
+        let mut session = session_after_resumes(&mut relay, resumes);
+        input(&mut relay, Input::Opened { conn: 2, policy: AccessPolicy::All });
+        frame(&mut relay, 2, &Frame::Register(Register { cluster: "c".into(), ..<_>::default() }));
+        let request = Frame::Client { session: 1, body: b"password" };
+        let outputs = frame(&mut relay, 2, &request);
+        let [Output::Send { conn: 1, frame: sent }] = &outputs[..] else { panic!("{outputs:?}") };
+        let Ok(Frame::Encrypted { nonce, sealed }) = Frame::decode(sent) else { panic!() };
+        assert_eq!(session.open(nonce, sealed), Some(request.encode()));
+        nonce
+    });
+    assert_ne!(one, other);
 }
 
 #[test]
