@@ -108,7 +108,7 @@ impl OperatorLog {
                 }
             }
             Notice::NoSpaceEnded => {
-                self.info("alarm ended", "alarm NOSPACE disarmed: the cluster takes writes again");
+                self.info("alarm ended", "alarm NOSPACE disarmed for all members");
             }
             Notice::GaveWay(reader) => self.gave_way(reader),
             Notice::OldRelease(text) => {

@@ -103,7 +103,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
     disarm_until_writable(&server).await;
-    server.wait_until_printed("alarm NOSPACE disarmed").await;
+    server.wait_until_printed("alarm NOSPACE disarmed for all members").await;
     let value = "w".repeat(100_000);
     for n in 0..100 {
         let put = put(&format!("w{n:03}"), &value);
