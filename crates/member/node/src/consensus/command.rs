@@ -38,4 +38,8 @@ pub(crate) struct Command {
     /// The keys of members that had none; set instead of a request.
     #[prost(message, repeated, tag = "11")]
     pub(crate) enrolled: Vec<MemberKey>,
+    /// The index that a member had applied when it decided to disarm an alarm. Only the leader
+    /// reads it, before it appends the command.
+    #[prost(uint64, optional, tag = "12")]
+    pub(crate) decided_at: Option<u64>,
 }

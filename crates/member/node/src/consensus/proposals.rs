@@ -110,15 +110,26 @@ impl Proposals {
         is_scheduled: bool,
         deadline: Time,
     ) -> Result<(), Error> {
+        let auth = (auth != AuthInfo::default()).then_some(auth);
+        let command = Command { request, auth, wall_ms, is_scheduled, ..Command::default() };
+        self.add_command(me, caller, command, deadline)
+    }
+
+    /// Adds a command, and gives it the next request id.
+    pub(crate) fn add_command(
+        &mut self,
+        me: (RaftId, u64),
+        caller: Caller,
+        command: Command,
+        deadline: Time,
+    ) -> Result<(), Error> {
         if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
             return Err(Error::TooManyRequests);
         }
         let id = self.next_id(me);
-        let needs_space = needs_space(&request);
-        let changes_members = request.changes_members();
-        let auth = (auth != AuthInfo::default()).then_some(auth);
-        let command = Command { id, request, auth, wall_ms, is_scheduled, ..Command::default() };
-        let command = command.encode_to_vec();
+        let needs_space = needs_space(&command.request);
+        let changes_members = command.request.changes_members();
+        let command = Command { id, ..command }.encode_to_vec();
         self.bytes += command.len();
         let proposal = Proposal {
             caller,

@@ -207,8 +207,17 @@ impl Applier<'_> {
     }
 
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        let Command { id, request, auth, claim, status_change, wall_ms, is_scheduled, enrolled } =
-            command;
+        let Command {
+            id,
+            request,
+            auth,
+            claim,
+            status_change,
+            wall_ms,
+            is_scheduled,
+            enrolled,
+            ..
+        } = command;
         let purges = match &request {
             Request::Compact(compact) if compact.physical => Some(compact.revision),
             _ => None,

@@ -1,10 +1,14 @@
 //! Disarms the NOSPACE alarms that need no operator: this member's own for its disk, and those of
 //! members that cannot disarm theirs. Also tells the host's log when NOSPACE begins and ends.
 
+use api::Message;
 use api::identity::RaftId;
-use api::maintenance::{AlarmAction, AlarmType};
+use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
+use api::session::Request;
 
 use super::space::{Disk, no_space_alarm};
+use crate::consensus::command::Command;
+use crate::consensus::raft_node::RaftNode;
 use crate::local::notice::Notice;
 use crate::maintenance::space::disarming::Relief;
 
@@ -79,4 +83,20 @@ impl Disk<'_> {
         self.space.is_alarm_noticed = member.is_some();
         self.local.notify(member.map_or(Notice::NoSpaceEnded, Notice::NoSpaceRaised));
     }
+}
+
+/// Whether a leader has to drop a command, because it disarms an alarm that may have another cause
+/// by now: an entry that its proposer had not applied raises that alarm, and not for a disk. The
+/// proposer decides again after its next pause.
+pub(super) fn is_outdated(raft: &RaftNode, command: &[u8]) -> bool {
+    let Ok(Command { request: Request::Alarm(disarm), decided_at: Some(index), .. }) =
+        Command::decode(command)
+    else {
+        return false;
+    };
+    let raise = Request::Alarm(AlarmRequest { action: AlarmAction::Activate.into(), ..disarm });
+    raft.entries_after(index).is_none_or(|entries| {
+        let mut commands = entries.iter().filter_map(|entry| Command::decode(&*entry.data).ok());
+        commands.any(|command| command.request == raise && !command.is_scheduled)
+    })
 }

@@ -11,6 +11,7 @@ use api::{Error, Message, Result, limits};
 use mvcc::check;
 
 use super::deletions;
+use super::disarm::is_outdated;
 use super::ready::split_into_frames;
 use super::reconfigure::Reconfigurer;
 use crate::auth::AuthInfo;
@@ -90,6 +91,10 @@ impl Proposer<'_> {
         let refused = needs_space && self.refuses_puts();
         let term = self.raft.term();
         let (sequence, command) = self.waiting.proposals.next_sendable(needs_space, Some(term))?;
+        if !needs_space && is_outdated(self.raft, command) {
+            self.waiting.proposals.take_caller(sequence);
+            return Some(0);
+        }
         let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_scheduled);
         let refused = refused && (self.local.policies.has_operator() || !takes_reserve());
         let admits =
@@ -171,6 +176,9 @@ impl Proposer<'_> {
             true => (self.raft.admission().take_forwarded(true)?, Admit::Never),
             false => self.raft.next_forwarded(needs_space)?,
         };
+        if !needs_space && is_outdated(self.raft, &command) {
+            return Some(0);
+        }
         let (term, bytes) = (self.raft.term(), command.len());
         if admits == Admit::Now {
             return self.raft.propose(command, needs_space).then_some(bytes);

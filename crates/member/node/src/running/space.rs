@@ -8,6 +8,7 @@ use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
 use crate::auth::AuthInfo;
 use crate::clients::caller::Caller;
 use crate::consensus::admission::Backlog;
+use crate::consensus::command::Command;
 use crate::consensus::proposals::Proposals;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
@@ -168,10 +169,16 @@ pub(super) fn propose_alarm(
     is_for_disk: bool,
     deadline: Time,
 ) {
-    let auth = if state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
+    let command = Command {
+        decided_at: (request.action() == AlarmAction::Deactivate).then_some(state.applied),
+        request: request.into(),
+        auth: state.users.is_enabled().then(AuthInfo::member),
+        is_scheduled: is_for_disk,
+        ..Command::default()
+    };
     let me = (me, local.identity.boot().nonce);
     // Ignore a full proposal queue: the alarm is proposed again later.
-    let _ = proposals.add_as(me, NO_CALLER, (request.into(), auth, None), is_for_disk, deadline);
+    let _ = proposals.add_command(me, NO_CALLER, command, deadline);
 }
 
 /// The NOSPACE alarm of a member.

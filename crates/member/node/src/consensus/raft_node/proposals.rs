@@ -1,6 +1,7 @@
 //! Appends commands to the log of a leader, as far as the admission control allows.
 
 use raft::GetEntriesContext;
+use raft::eraftpb::Entry;
 
 use super::RaftNode;
 use crate::consensus::admission::{Admission, Admit, Forwarded};
@@ -23,6 +24,12 @@ impl RaftNode {
             self.admission.lead(term, last, uncommitted.iter().map(|entry| entry.data.len()).sum());
         }
         self.admission.committed(commit);
+    }
+
+    /// The entries after this index, committed or not; `None` if some are cut from the log.
+    pub(crate) fn entries_after(&self, index: u64) -> Option<Vec<Entry>> {
+        let log = &self.raw.raft.raft_log;
+        log.entries(index.saturating_add(1), None, GetEntriesContext::empty(false)).ok()
     }
 
     /// Whether this follower may append `bytes` bytes.
