@@ -15,6 +15,7 @@ pub mod rules {
     pub mod basis;
     pub mod builder;
     pub mod bulk;
+    pub mod copies;
     pub mod decoded;
     pub mod deletions;
     pub mod diff;

@@ -9,6 +9,7 @@ use leptos::prelude::*;
 
 use crate::browser::{time, visit};
 use crate::keys::rules::basis::{self, Basis};
+use crate::keys::rules::copies::Copies;
 use crate::keys::rules::draft::{self, Draft, DraftError};
 use crate::keys::rules::key_table::KeyTable;
 use crate::keys::state::list::Keys;
@@ -71,6 +72,7 @@ pub(crate) struct Editor {
     pub(super) saved: RwSignal<Draft>,
     /// The version of the key on which the fields are based; `None` until a key is opened or put.
     pub(crate) basis: RwSignal<Option<Basis>>,
+    pub(super) copies: StoredValue<Copies>,
     /// What the fields show, if that is not the newest version. They cannot be edited then.
     pub(crate) past: RwSignal<Option<Past>>,
     pub(crate) wanted: RwSignal<Option<Wanted>>,
@@ -98,6 +100,7 @@ impl Editor {
             ttl: RwSignal::default(),
             saved: RwSignal::default(),
             basis: RwSignal::default(),
+            copies: StoredValue::default(),
             past: RwSignal::default(),
             wanted: RwSignal::default(),
             conflict: RwSignal::default(),
@@ -107,7 +110,16 @@ impl Editor {
             watch: StoredValue::default(),
         };
         editor.follow_revision();
-        connection.on_replaced(move || editor.forget_stored());
+        connection.on_replaced(move || {
+            editor.copies.set_value(Copies::default());
+            editor.forget_stored();
+        });
+        // The error of a field must not hide the outcome of a later action.
+        effect(move || {
+            if report.outcome.read().is_some() {
+                editor.field_error.set(None);
+            }
+        });
         effect(move || {
             connection.login.track_access();
             untrack(|| editor.watch_anew(0));
@@ -173,6 +185,15 @@ impl Editor {
     /// Stops following the cluster, because the user may now work from the value.
     pub(crate) fn hold(self) {
         self.basis.update_untracked(|basis| basis.iter_mut().for_each(|it| it.is_held = true));
+    }
+
+    /// Holds the key, and remembers the version of which the user now has a copy.
+    pub(crate) fn note_copy(self) {
+        self.hold();
+        let seen = self.basis.get_untracked().map(|basis| basis.seen);
+        if let Some(kv) = seen.filter(|kv| kv.version > 0 && self.past.read_untracked().is_none()) {
+            self.copies.write_value().add(kv);
+        }
     }
 
     /// Applies what the user has typed.

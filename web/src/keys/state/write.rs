@@ -22,7 +22,7 @@ pub(crate) struct Write {
     /// The version of the key that it replaces.
     pub(crate) seen: KeyValue,
     pub(crate) value: Bytes,
-    expiry: Expiry,
+    pub(crate) expiry: Expiry,
     pub(crate) source: Source,
 }
 
@@ -100,6 +100,7 @@ impl Editor {
         if let Some(basis) = self.basis.get_untracked() {
             self.begin_turn();
             self.report.show(None);
+            self.copies.write_value().remove(&basis.latest.key);
             if !basis.is_gone() {
                 self.fill(&basis.latest);
                 self.ttl.set(String::new());
@@ -114,7 +115,7 @@ impl Editor {
         let expiry = draft::ttl(&self.ttl.read_untracked())?.map_or(Expiry::Keep, Expiry::After);
         // Any other key than the opened one counts as new, so that it is not replaced unasked.
         let opened = self.basis.get_untracked().map(|basis| basis.seen).filter(|kv| kv.key == key);
-        let seen = opened.unwrap_or_else(|| basis::absent(key, 0));
+        let seen = self.copies.read_value().worked_from(opened.unwrap_or(basis::absent(key, 0)));
         Ok(Write { seen, value, expiry, source: Source::Fields(draft) })
     }
 
@@ -226,6 +227,9 @@ impl Put {
     /// Takes a version that has the value of this put as the basis of the fields.
     fn adopt(&self, latest: KeyValue, revision: i64) {
         let editor = self.editor;
+        if let Source::Fields(_) = self.write.source {
+            editor.copies.write_value().remove(&latest.key);
+        }
         match &self.write.source {
             _ if !self.is_shown() => return,
             Source::Past(_) => return,

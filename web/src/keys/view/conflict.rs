@@ -53,13 +53,15 @@ pub(crate) fn Sides() -> impl IntoView {
     }
     let text = move || {
         let Conflict { yours, theirs } = conflict.get()?;
-        Some(match (yours.seen.version, theirs.version, theirs.mod_revision) {
+        let cause: String = match (yours.seen.version, theirs.version, theirs.mod_revision) {
             (_, 0, _) => "This key was deleted meanwhile.".into(),
             (0, _, at) => format!("This key exists already, with a value from revision {at}."),
             (_, _, at) => {
-                format!("This key was changed at revision {at}, after you had opened it.")
+                format!("This key was changed at revision {at}, after you had opened or copied it.")
             }
-        })
+        };
+        let expires = theirs.lease != 0 && yours.expiry.keeps(&theirs);
+        Some(cause + if expires { " It expires, even if you overwrite it." } else { "" })
     };
     let values = Signal::derive(move || conflict.get().map(|it| (it.theirs.value, it.yours.value)));
     let theirs = Signal::derive(move || match conflict.get().map(|it| it.theirs) {

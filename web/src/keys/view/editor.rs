@@ -68,7 +68,8 @@ pub(crate) fn KeyEditor() -> impl IntoView {
                 </Show>
                 <div class="options" hidden=shows_history><Options formatter syntax/></div>
             </div>
-            <div class="entry" hidden=move || has_conflict.get() || shows_history.get()>
+            <div class="entry" hidden=move || has_conflict.get() || shows_history.get()
+                on:copy=move |_| editor.note_copy() on:cut=move |_| editor.note_copy()>
                 <Decoded/>
                 <ValueField formatter syntax/>
                 <Remarks formatter/>

@@ -75,13 +75,17 @@ pub(crate) fn KeysPanel(
     let is_shown = memo(move || backup.is_none_or(|it| it.file.read().is_some() == read_only));
     address::connect(keys, editor, is_shown.into(), has_sections && !read_only);
     search_on_slash(editor, has_sections);
+    let on_key = move |event: ev::KeyboardEvent| {
+        if event.key() == "Escape" && !focus::is_within_or_lost(".browse") {
+            leave(editor);
+        }
+    };
     view! {
-        <section class="panel keys" class:read-only=read_only
+        <section class="panel keys" class:read-only=read_only on:keydown=on_key
             data-front=move || (editor.pane.get() != Pane::Tree).to_string()>
             <h2 class="unseen" tabindex="-1">"Keys"</h2>
             <Browser/>
-            <div class="detail"
-                on:keydown=move |event| if event.key() == "Escape" { leave(editor) }>
+            <div class="detail">
                 <KeyEditor/>
                 {tool(Pane::Events, "Events", feed::feed)}
                 {tool(Pane::Leases, "Leases", leases::lease_list)}

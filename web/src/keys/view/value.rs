@@ -162,7 +162,7 @@ pub(crate) fn Decoded() -> impl IntoView {
     }
 }
 
-/// Buttons that copy the value as it is read, and download it as it is stored.
+/// Buttons that copy the value as it is read or edited, and download it as it is stored.
 #[component]
 pub(crate) fn TakeAlong() -> impl IntoView {
     let Workbench { editor, value, .. } = workbench();
@@ -170,9 +170,12 @@ pub(crate) fn TakeAlong() -> impl IntoView {
         let Some(KeyValue { key, value: stored, .. }) = value.stored.get_untracked() else {
             return;
         };
-        editor.hold();
+        editor.note_copy();
         let plain = str::from_utf8(&stored).ok().map(String::from);
         let (text, form) = match (plain, value.decoded.get_untracked()) {
+            _ if untrack(|| editor.has_unsaved_value()) => {
+                (editor.draft.read_untracked().value.clone(), ", with your edit")
+            }
             (Some(text), _) => (text, ""),
             (None, Some(text)) => (text, ", as it is decoded"),
             (None, None) => (bytes::escape(&stored), r", with bytes as \xff"),
@@ -186,8 +189,13 @@ pub(crate) fn TakeAlong() -> impl IntoView {
     };
     let download = move || {
         let Some(stored) = value.stored.get_untracked() else { return };
-        editor.hold();
-        editor.report.show(Some(save(&decoded::file_name(&stored.key), &stored.value)));
+        editor.note_copy();
+        editor.report.show(Some(match save(&decoded::file_name(&stored.key), &stored.value) {
+            Outcome::Done(text) if untrack(|| editor.has_unsaved_value()) => {
+                Outcome::Done(text + " It has the stored value, without your edit.")
+            }
+            outcome => outcome,
+        }));
     };
     let is_stored = move || value.stored.read().is_some();
     view! {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use api::Error;
 use api::identity::ClusterId;
+use api::kv::ResponseHeader;
 use api::session::{Credentials, Request, Response, WatchCall};
 use api::watch::{WatchCreateRequest, WatchResponse};
 use client::{CallId, Client, Input, Output, StreamId, Timeouts, WatchId};
@@ -66,9 +67,18 @@ struct Requests {
     streams: LiteMap<StreamId, OnStream>,
     timer: Option<TimeoutHandle>,
     clock: Clock,
+    /// The header with the highest revision that the cluster has sent.
+    newest: ResponseHeader,
 }
 
 impl Requests {
+    fn note_header(&mut self, header: ResponseHeader) {
+        let is_other = header.cluster_id != self.newest.cluster_id && header.revision > 0;
+        if is_other || header.revision > self.newest.revision {
+            self.newest = header;
+        }
+    }
+
     fn now(&mut self) -> u64 {
         self.clock.read(now(), self.client.wake_at())
     }
@@ -126,6 +136,8 @@ pub(crate) struct Connection {
     carrier: StoredValue<Option<Rc<dyn Carrier>>, LocalStorage>,
     /// The cluster's id, once it has formed.
     pub(crate) cluster: Memo<Option<ClusterId>>,
+    /// How often the cluster has gone back to an earlier revision, and kept its id.
+    rollbacks: RwSignal<u32>,
     pub(crate) has_leader: Memo<bool>,
     /// Whether a member is reachable, judging by the last request.
     pub(crate) is_reachable: RwSignal<bool>,
@@ -150,6 +162,7 @@ impl Connection {
             requests: StoredValue::new_local(Requests::default()),
             carrier: StoredValue::new_local(None),
             cluster,
+            rollbacks: RwSignal::default(),
             has_leader,
             is_reachable: RwSignal::default(),
             reroutes: RwSignal::default(),
@@ -194,16 +207,29 @@ impl Connection {
         self.drive();
     }
 
-    /// Runs `forget` whenever a wipe or a restore has replaced the cluster, whose revisions then
-    /// mean something else.
+    /// Runs `forget` whenever a wipe, a restore or a rollback has replaced the cluster, whose
+    /// revisions then mean something else.
     pub(crate) fn on_replaced(self, forget: impl Fn() + 'static) {
-        Effect::new(move |before: Option<Option<ClusterId>>| {
-            let now = self.cluster.get();
+        Effect::new(move |before: Option<Option<(ClusterId, u32)>>| {
+            let now = self.cluster.get().zip(Some(self.rollbacks.get()));
             if before.flatten().is_some_and(|before| now != Some(before)) {
                 untrack(&forget);
             }
             now
         });
+    }
+
+    pub(crate) fn newest_header(self) -> ResponseHeader {
+        self.requests.with_value(|r| r.newest)
+    }
+
+    /// Notices a cluster that was started from old copies of its directories. `now` is the header
+    /// of a linearizable read, which was sent when the newest header was `before`.
+    pub(crate) fn check_rollback(self, before: ResponseHeader, now: ResponseHeader) {
+        if now.cluster_id == before.cluster_id && (1..before.revision).contains(&now.revision) {
+            self.requests.update_value(|r| r.newest = now);
+            self.rollbacks.update(|count| *count += 1);
+        }
     }
 
     /// Runs a task that ends with this handle.
@@ -498,8 +524,12 @@ impl Connection {
             }
             Output::Answer { call, result } => {
                 let call = self.requests.try_update_value(|r| r.calls.remove(&call)).flatten();
-                if let Err(error) = &result {
-                    self.check_login(error);
+                match &result {
+                    Ok(found @ (Response::Range(_) | Response::Txn(_))) => {
+                        self.requests.update_value(|r| r.note_header(found.header()));
+                    }
+                    Ok(_) => {}
+                    Err(error) => self.check_login(error),
                 }
                 if let Some(PendingCall { sent_ms, kind, on_answer, .. }) = call {
                     self.carrier().answered(kind, &result);
@@ -508,6 +538,7 @@ impl Connection {
                 }
             }
             Output::Watch { watch, response } => {
+                self.requests.update_value(|r| r.note_header(response.header));
                 let callback = self.requests.with_value(|r| r.watches.get(&watch).cloned());
                 if response.canceled {
                     self.requests.update_value(|r| drop(r.watches.remove(&watch)));

@@ -98,16 +98,18 @@ impl Connection {
     }
 
     /// Follows the cluster's `AuthStatus` while the page is visible. This is the only way to learn
-    /// of a lost permission, because a watch outlives it.
+    /// of a lost permission, because a watch outlives it. The answer also reveals a rollback.
     pub(crate) fn poll_access(self) {
         self.spawn(async move {
             loop {
+                let newest = self.newest_header();
                 if !document().hidden()
                     && self.has_leader.get_untracked()
                     && self.route().is_some()
                     && let Ok(Response::AuthStatus(status)) =
                         self.request(&AuthStatusRequest {}.into()).await.result
                 {
+                    self.check_rollback(newest, status.header);
                     self.set_auth_revision(status.enabled.then_some(status.auth_revision));
                 }
                 time::sleep(ACCESS_POLL_MS).await;
@@ -124,6 +126,8 @@ impl Connection {
         }
         if was_asked_in_vain || login.auth_revision.get_untracked() != revision {
             login.auth_revision.set(revision);
+            // The command may have a value that the user may no longer read.
+            self.command.set(String::new());
             self.reroutes.update(|n| *n = n.wrapping_add(1));
         }
     }

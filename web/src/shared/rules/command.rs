@@ -56,11 +56,6 @@ pub fn delete(key: &[u8], prefix: bool) -> String {
     Call { name: "del", flags, arguments: vec![key] }.for_shell()
 }
 
-/// The command that watches the keys with a prefix.
-pub fn watch(prefix: &str, revision: i64) -> String {
-    format!("watch {} --prefix --rev={revision}", quote(prefix.as_bytes()))
-}
-
 /// The command for a transaction, which etcdctl reads line by line.
 pub fn txn(txn: &TxnRequest) -> String {
     let compares = txn.compare.iter().map(|compare| guard(compare) + "\n");
