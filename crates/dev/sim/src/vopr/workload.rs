@@ -20,7 +20,7 @@ pub(super) const OPERATORS_ALARM: u64 = 1;
 /// The maximum number of concurrent watches.
 const MAX_WATCHES: usize = 6;
 
-/// The same in a run with many watches, and how many of them begin at once.
+/// The number of watches in a run with many, and how many of them begin at once.
 const MANY_WATCHES: usize = 48;
 const WATCHES_AT_ONCE: usize = 12;
 

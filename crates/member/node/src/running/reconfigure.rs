@@ -45,7 +45,7 @@ impl Reconfigurer<'_> {
     pub(super) fn check_change(&mut self, command: &[u8]) -> Result<bool> {
         let Command { request, .. } = Command::decode(command)
             .map_err(|_| Error::Invalid("the command cannot be read".into()))?;
-        // `--force-new-cluster` would remove a member or an invitation that is added before its end.
+        // `--force-new-cluster` would remove a member or an invitation that is added meanwhile.
         if !self.raft.may_change_members() || self.raft.is_forcing_new_cluster() {
             return Ok(false);
         }
