@@ -77,7 +77,7 @@ impl Member {
                         cancel_reason: Error::PermissionDenied.text().into(),
                         ..WatchResponse::default()
                     };
-                    self.outbox.push((session, ServerMessage::Watch(refusal)));
+                    self.watchers.refuse(session, refusal);
                 }
                 request => self.watchers.request(&self.store, session, request).expect("watch"),
             },

@@ -25,6 +25,12 @@ impl Watchers {
         Ok(())
     }
 
+    /// Sends the response to a watch that the node has refused. It has no ID, so its client tells
+    /// the watch by the order of responses.
+    pub fn refuse(&mut self, session: u64, response: WatchResponse) {
+        self.queue.push_back((session, response));
+    }
+
     fn create(&mut self, store: &Store, session: u64, request: &WatchCreateRequest) {
         let (watch_id, reason) = match self.try_create(store, session, request) {
             Ok(id) => (id, None),

@@ -167,7 +167,7 @@ impl Frontend<'_> {
         };
         let online = self.check_online(credentials.as_ref(), true);
         if let Err(error) = online.and(self.state.followed.check_serving()) {
-            return self.answer(Caller::watch(session), Err(error));
+            return self.refuse_watch(session, &error);
         }
         if self.authorizer().authorize_watch(session, credentials.as_ref(), &create).is_ok() {
             return self.watches.request(self.local, &self.state.store, session, &create.into());
@@ -177,8 +177,15 @@ impl Frontend<'_> {
         let read =
             Read { caller, request: ReadRequest::Watch(create), credentials, bytes, deadline };
         if let Err(error) = self.waiting.reads.add(read) {
-            self.answer(caller, Err(error));
+            self.refuse_watch(session, &error);
         }
+    }
+
+    fn refuse_watch(&mut self, session: u64, error: &Error) {
+        let fields = self.local.header_fields(self.raft.term());
+        let response = fields.watch_rejection(self.state.store.revision(), error);
+        self.watches.watchers.refuse(session, response);
+        self.watches.is_due = true;
     }
 
     /// Transfers leadership to a member, and answers once that member leads.
@@ -252,8 +259,10 @@ impl Frontend<'_> {
                 .and_then(|()| self.authorizer().authorize(session, credentials, &request))
                 .and_then(|auth| self.answer_call(caller, request, auth, budget)),
         };
-        if let Err(error) = result {
-            self.answer(caller, Err(error));
+        match result {
+            Ok(()) => {}
+            Err(error) if caller.is_watch() => self.refuse_watch(session, &error),
+            Err(error) => self.answer(caller, Err(error)),
         }
     }
 
