@@ -172,7 +172,7 @@ impl Session for World {
 }
 
 impl Export for String {
-    async fn read(&self, offset: u64) -> Result<Vec<u8>, String> {
+    async fn read(&self, offset: u64) -> Result<Vec<u8>, Self> {
         Ok(self.as_bytes()[offset as usize..].iter().take(1000).copied().collect())
     }
 }
