@@ -10,6 +10,9 @@ use leptos::prelude::*;
 
 use crate::page::{PageHandle, explain};
 
+const SKIPPED: &str =
+    "Your last change was not sent, because the one before it had no answer yet. Make it again.";
+
 type Work = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>>>>>;
 
 /// The change that waits for its confirmation, and the outcome of the last one.
@@ -19,6 +22,8 @@ pub(crate) struct Actions {
     /// The consequences, the label of the button, and the work.
     asked: RwSignal<Option<(String, String, Work)>, LocalStorage>,
     progress: RwSignal<Progress>,
+    /// Whether the user has asked for a change while the last one was running.
+    has_skipped: RwSignal<bool>,
     /// Notified after each change, even a failed one.
     pub(crate) ended: Trigger,
 }
@@ -26,14 +31,29 @@ pub(crate) struct Actions {
 impl Actions {
     pub(crate) fn new(page: PageHandle) -> Self {
         let (asked, progress) = (RwSignal::new_local(None), RwSignal::new(Progress::Idle));
+        let has_skipped = RwSignal::new(false);
         // A question or a refusal from before the login does not hold after it.
         let user = Memo::new(move |_| page.subject.get().user);
         Effect::new(move |_| {
             follow(user);
             asked.set(None);
             progress.set(Progress::Idle);
+            has_skipped.set(false);
         });
-        Self { page, asked, progress, ended: Trigger::new() }
+        Self { page, asked, progress, has_skipped, ended: Trigger::new() }
+    }
+
+    /// Lets a change begin, unless another is running. The user is told then, because the outcome
+    /// of that one would pass for this one's.
+    fn admit(self) -> bool {
+        let is_busy = self.progress.read_untracked().is_busy();
+        self.has_skipped.set(is_busy);
+        !is_busy
+    }
+
+    fn error(self) -> String {
+        let skipped = self.has_skipped.get().then(|| SKIPPED.to_owned());
+        Vec::from_iter(self.progress.with(Progress::failed).into_iter().chain(skipped)).join(" ")
     }
 
     /// Asks before `work` runs. That returns the text of its success.
@@ -43,7 +63,7 @@ impl Actions {
         label: String,
         work: impl Fn() -> F + 'static,
     ) {
-        if !self.progress.read_untracked().is_busy() {
+        if self.admit() {
             self.progress.set(Progress::Idle);
             self.asked.set(Some((consequences, label, Rc::new(move || Box::pin(work())))));
             move_focus_after_render(&["[data-section]:not([hidden]) .question"]);
@@ -51,7 +71,7 @@ impl Actions {
     }
 
     pub(crate) fn run(self, work: impl Future<Output = Result<String>> + 'static) {
-        if self.progress.read_untracked().is_busy() {
+        if !self.admit() {
             return;
         }
         self.asked.set(None);
@@ -102,7 +122,7 @@ pub(crate) fn Outcome(actions: Actions) -> impl IntoView {
                 class:in-doubt=move || actions.progress.with(Progress::is_unknown)>
                 {move || actions.progress.with(Progress::text)}
             </p>
-            <p class="error" role="alert">{move || actions.progress.with(Progress::failed)}</p>
+            <p class="error" role="alert">{move || actions.error()}</p>
         </div>
     }
 }

@@ -10,6 +10,7 @@ use leptos::prelude::*;
 use web_sys::SubmitEvent;
 
 use super::{LISTED_MAX, RIGHTS, State, shown};
+use crate::rules::texts::describe;
 
 #[component]
 fn Text(
@@ -132,6 +133,17 @@ pub(super) fn UserForms(state: State) -> impl IntoView {
     }
 }
 
+/// Says what a role loses by a permission, which replaces the one that it has for the same keys.
+fn lost_right(state: State, role: &str, new: &Permission) -> Option<String> {
+    let directory = state.directory.read_untracked();
+    let (_, all) = directory.roles.iter().find(|(name, _)| name == role)?;
+    let old = all.iter().find(|old| old.key == new.key && old.range_end == new.range_end)?;
+    let [before, after] = [old, new].map(|it| RIGHTS.get(it.perm_type as usize).copied());
+    let (before, after, role, (keys, _)) = (before?, after?, shown(role), describe(old));
+    (!after.contains(before))
+        .then(|| format!("The role {role} may {before} {keys}. Afterwards it may only {after}."))
+}
+
 #[component]
 pub(super) fn RoleForm(state: State) -> impl IntoView {
     let [name, keys] = [(); 2].map(|()| RwSignal::new(String::new()));
@@ -144,11 +156,15 @@ pub(super) fn RoleForm(state: State) -> impl IntoView {
             "prefix" => prefix_range(&keys.get().into()),
             _ => prefix_range(&Bytes::new()),
         };
-        let perm = Some(Permission { perm_type: right.get().parse().unwrap_or(0), key, range_end });
+        let perm = Permission { perm_type: right.get().parse().unwrap_or(0), key, range_end };
         let name = name.get();
         let add =
             (!roles.read().contains(&name)).then(|| AuthRoleAddRequest { name: name.clone() });
-        let grant = AuthRoleGrantPermissionRequest { name, perm }.into();
+        let loss = lost_right(state, &name, &perm);
+        let grant = AuthRoleGrantPermissionRequest { name, perm: Some(perm) }.into();
+        if let Some(loss) = loss {
+            return state.ask(loss, "Replace the permission".into(), grant);
+        }
         let requests = add.map(Request::from).into_iter().chain([grant]).collect();
         state.change(requests, "The permission is granted.".into());
     };

@@ -20,6 +20,14 @@ impl Copies {
         self.0.push(kv);
     }
 
+    /// Takes a version that the user has put for the copy of its key, if there is one. The user may
+    /// go on editing that copy.
+    pub fn advance(&mut self, put: &KeyValue) {
+        if let Some(copy) = self.0.iter_mut().find(|kv| kv.key == put.key) {
+            *copy = put.clone();
+        }
+    }
+
     /// Forgets the copy of a key.
     pub fn remove(&mut self, key: &[u8]) {
         self.0.retain(|kv| kv.key != key);

@@ -1,7 +1,10 @@
 //! Builds the transactions that restore keys which this page has deleted.
 
 use api::Bytes;
-use api::kv::{Compare, CompareResult, KeyValue, PutRequest, RequestOp, TargetUnion, TxnRequest};
+use api::kv::{
+    Compare, CompareResult, KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp, TargetUnion,
+    TxnRequest, TxnResponse,
+};
 
 use crate::data::rules::import;
 use crate::shared::rules::{bytes, text};
@@ -13,12 +16,14 @@ pub const DELETED_KEYS_MAX: usize = 20;
 const NAMED_KEYS_MAX: usize = 5;
 
 /// What the undo of many keys has done.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// The number of keys that are back.
     pub restored: u64,
     /// The keys that exist again, or whose lease has expired.
     pub skipped: Vec<Bytes>,
+    /// The last key that was restored or skipped. It is empty before the first.
+    pub last: Bytes,
 }
 
 impl Tally {
@@ -36,7 +41,7 @@ impl Tally {
     }
 }
 
-/// A transaction that restores keys, if none of them exists.
+/// A transaction that restores keys, if none of them exists. Otherwise it reads a single key.
 pub fn txn(pairs: &[KeyValue]) -> TxnRequest {
     let is_absent = |kv: &KeyValue| {
         Compare::new(kv.key.clone(), CompareResult::Equal, TargetUnion::ModRevision(0))
@@ -45,11 +50,23 @@ pub fn txn(pairs: &[KeyValue]) -> TxnRequest {
         let KeyValue { key, value, lease, .. } = kv.clone();
         RequestOp::Put(PutRequest { key, value, lease, ..PutRequest::default() })
     };
+    let failure = match pairs {
+        [kv] => vec![RequestOp::Range(RangeRequest { key: kv.key.clone(), ..<_>::default() })],
+        _ => Vec::new(),
+    };
     TxnRequest {
         compare: pairs.iter().map(is_absent).collect(),
         success: pairs.iter().map(put).collect(),
-        failure: Vec::new(),
+        failure,
     }
+}
+
+/// Whether keys are back, given the answer to their [`txn`]. An earlier transaction may have
+/// restored a key without an answer.
+pub fn are_back(pairs: &[KeyValue], answer: &TxnResponse) -> bool {
+    answer.succeeded
+        || matches!((pairs, &answer.responses[..]), ([old], [ResponseOp::Range(found)])
+            if found.kvs.iter().any(|kv| kv.value == old.value && kv.lease == old.lease))
 }
 
 /// Removes the keys of the next transaction from the list and returns them.
@@ -73,14 +90,16 @@ mod tests {
     fn deleted_keys_are_restored_only_where_none_exist_now() {
         let txn = txn(&[kv("k")]);
         assert_eq!(txn.compare[0].operand(), TargetUnion::ModRevision(0));
-        assert_eq!((&txn.compare[0].key, &txn.failure), (&kv("k").key, &Vec::new()));
+        assert_eq!(txn.compare[0].key, kv("k").key);
+        assert!(matches!(txn.failure[..], [RequestOp::Range(_)]));
         let [RequestOp::Put(put)] = &txn.success[..] else { panic!("{txn:?}") };
         assert_eq!((&put.key, &put.value, put.lease), (&kv("k").key, &kv("k").value, 7));
     }
 
     #[test]
     fn a_tally_names_the_first_skipped_keys() {
-        let mut tally = Tally { restored: 2, skipped: vec!["k".into(); NAMED_KEYS_MAX] };
+        let mut tally =
+            Tally { restored: 2, skipped: vec!["k".into(); NAMED_KEYS_MAX], ..<_>::default() };
         let text = "2 keys restored. 5 keys skipped (changed, or lease expired): k, k, k, k, k.";
         assert_eq!(tally.describe(), text);
         tally.skipped.push("l".into());

@@ -20,8 +20,8 @@ use crate::shared::rules::text;
 pub(crate) enum Undoable {
     #[default]
     Nothing,
-    /// The keys with a prefix were deleted, at a revision.
-    Deleted(Bytes, i64),
+    /// The keys with a prefix were deleted, at a revision. An undo that has stopped has its tally.
+    Deleted(Bytes, i64, Tally),
     /// The keys are being restored.
     Restoring,
 }
@@ -53,51 +53,58 @@ impl BulkUndo {
     /// Restores the keys. If they include objects of Kubernetes, it first asks, unless the user has
     /// answered already.
     pub(crate) fn undo(self, is_confirmed: bool) {
-        let Undoable::Deleted(prefix, revision) = self.state.get_untracked() else { return };
+        let Undoable::Deleted(prefix, revision, mut tally) = self.state.get_untracked() else {
+            return;
+        };
         let description = format!("Restore {}", bulk::describe(&prefix));
         let all = bulk::preview_request(&prefix);
-        let range = RangeRequest { keys_only: false, revision: revision - 1, ..all };
+        let mut range = RangeRequest { keys_only: false, revision: revision - 1, ..all };
+        if !tally.last.is_empty() {
+            range.key = [&tally.last[..], &[0]].concat().into();
+        }
         let name = description.clone();
         let action = async move {
-            let error = match self.restore(range, is_confirmed).await {
-                Ok(tally) => return tally.map(|tally| Outcome::Done(tally.describe())),
+            let error = match self.restore(range, is_confirmed, &mut tally).await {
+                Ok(is_done) => return is_done.then(|| Outcome::Done(tally.describe())),
                 Err(error) => error,
             };
+            let name = format!("{name} has stopped after {}", text::keys(tally.restored));
             // Another undo goes on where this one has stopped, unless the cluster was replaced.
             if *self.state.read_untracked() == Undoable::Restoring {
-                self.state.set(Undoable::Deleted(prefix, revision));
+                self.state.set(Undoable::Deleted(prefix, revision, tally));
             }
             Some(match error {
                 Error::Compacted => Outcome::Failed(format!("{name}: the history was compacted.")),
-                error => Outcome::of_write(&format!("{name} has stopped"), &error),
+                error => Outcome::of_write(&name, &error),
             })
         };
         self.report.run(description, Box::pin(action));
     }
 
-    /// Returns `None` if it has asked the user instead.
+    /// Returns false if it has asked the user instead.
     async fn restore(
         self,
         range: RangeRequest,
         is_confirmed: bool,
-    ) -> Result<Option<Tally>, Error> {
+        tally: &mut Tally,
+    ) -> Result<bool, Error> {
         let mut pager = RangePager::new(self.connection, range.clone());
         while !is_confirmed && let Some(part) = pager.next().await? {
             if part.kvs.iter().any(|kv| kube::may_be_object(&kv.key, &kv.value)) {
                 self.is_asked.set(true);
-                return Ok(None);
+                return Ok(false);
             }
         }
         self.state.set(Undoable::Restoring);
-        let (mut pager, mut tally) = (RangePager::new(self.connection, range), Tally::default());
+        let mut pager = RangePager::new(self.connection, range);
         while let Some(mut part) = pager.next().await? {
             while !part.kvs.is_empty() {
-                self.put(undo::next(&mut part.kvs), &mut tally).await?;
+                self.put(undo::next(&mut part.kvs), tally).await?;
                 self.report.describe(format!("Restored {} so far", text::keys(tally.restored)));
             }
         }
         self.state.set(Undoable::Nothing);
-        Ok(Some(tally))
+        Ok(true)
     }
 
     /// Restores keys in one transaction. If that fails, restores them one by one.
@@ -105,12 +112,18 @@ impl BulkUndo {
         let mut groups = vec![&pairs[..]];
         while let Some(pairs) = groups.pop() {
             match (txn(self.connection, undo::txn(pairs)).await, pairs) {
-                (Ok((answer, _)), _) if answer.succeeded => tally.restored += pairs.len() as u64,
+                (Ok((answer, _)), _) if undo::are_back(pairs, &answer) => {
+                    tally.restored += pairs.len() as u64
+                }
                 // A key whose lease has expired cannot be restored.
                 (Ok(_) | Err(Error::LeaseNotFound), [kv]) => tally.skipped.push(kv.key.clone()),
-                (Ok(_) | Err(Error::LeaseNotFound), _) => groups.extend(pairs.chunks(1).rev()),
+                (Ok(_) | Err(Error::LeaseNotFound), _) => {
+                    groups.extend(pairs.chunks(1).rev());
+                    continue;
+                }
                 (Err(error), _) => return Err(error),
             }
+            tally.last = pairs[pairs.len() - 1].key.clone();
         }
         Ok(())
     }

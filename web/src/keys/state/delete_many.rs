@@ -104,7 +104,7 @@ impl DeleteMany {
             }
             Err(error) => return Some(Outcome::of_write(&description, &error)),
         };
-        self.undo.remember(Undoable::Deleted(prefix, revision));
+        self.undo.remember(Undoable::Deleted(prefix, revision, <_>::default()));
         Some(outcome)
     }
 

@@ -38,6 +38,8 @@ impl DeletedKeys {
     pub(crate) fn new(keys: Keys, deletions: RwSignal<u32>) -> Self {
         let (is_shown, found, progress) = <_>::default();
         let (deleted, searches) = (Self { is_shown, found, progress }, StoredValue::new(0_u64));
+        // A rollback keeps the cluster's id.
+        keys.connection.on_replaced(move || deleted.is_shown.notify());
         effect(move || {
             follow(keys.connection.cluster);
             keys.prefix.track();

@@ -187,11 +187,11 @@ impl Editor {
         self.basis.update_untracked(|basis| basis.iter_mut().for_each(|it| it.is_held = true));
     }
 
-    /// Holds the key, and remembers the version of which the user now has a copy.
+    /// Holds the key, and remembers the version from which the user now works elsewhere.
     pub(crate) fn note_copy(self) {
         self.hold();
         let seen = self.basis.get_untracked().map(|basis| basis.seen);
-        if let Some(kv) = seen.filter(|kv| kv.version > 0 && self.past.read_untracked().is_none()) {
+        if let Some(kv) = seen.filter(|kv| kv.version > 0) {
             self.copies.write_value().add(kv);
         }
     }

@@ -91,6 +91,7 @@ impl Editor {
     /// Resolves the conflict by replacing the version that it shows.
     pub(crate) fn overwrite(self) {
         if let Some(Conflict { yours, theirs }) = self.conflict.get_untracked() {
+            self.copies.write_value().remove(&theirs.key);
             self.send(Write { seen: theirs, ..yours });
         }
     }
@@ -228,7 +229,7 @@ impl Put {
     fn adopt(&self, latest: KeyValue, revision: i64) {
         let editor = self.editor;
         if let Source::Fields(_) = self.write.source {
-            editor.copies.write_value().remove(&latest.key);
+            editor.copies.write_value().advance(&latest);
         }
         match &self.write.source {
             _ if !self.is_shown() => return,

@@ -47,7 +47,8 @@ pub(crate) fn NewerVersion() -> impl IntoView {
 /// The user's value and the one that is in its way.
 #[component]
 pub(crate) fn Sides() -> impl IntoView {
-    let conflict = workbench().editor.conflict;
+    let editor = workbench().editor;
+    let conflict = editor.conflict;
     if focus::is_within_or_lost(".keys") {
         focus::move_after_render(&[".foot .cancel"]);
     }
@@ -69,7 +70,7 @@ pub(crate) fn Sides() -> impl IntoView {
         _ => "Theirs: deleted".into(),
     });
     view! {
-        <div class="sides" data-field="conflict">
+        <div class="sides" data-field="conflict" on:copy=move |_| editor.note_copy()>
             {message("cause", "strip warns", text)}
             <Difference values old=theirs new="Yours"/>
         </div>

@@ -54,7 +54,7 @@ pub(crate) fn Undo() -> impl IntoView {
 pub(crate) fn UndoMany() -> impl IntoView {
     let undo = workbench().many.undo;
     let name = move || match &*undo.state.read() {
-        Undoable::Deleted(prefix, _) => Some(format!("Undo deleting {}", bulk::describe(prefix))),
+        Undoable::Deleted(prefix, ..) => Some(format!("Undo deleting {}", bulk::describe(prefix))),
         Undoable::Nothing | Undoable::Restoring => None,
     };
     view! {

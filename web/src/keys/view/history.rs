@@ -74,7 +74,7 @@ pub(crate) fn KeyHistory() -> impl IntoView {
     let has_older =
         move || history.end_reason.read().is_none() && !history.versions.read().is_empty();
     view! {
-        <div class="history">
+        <div class="history" on:copy=move |_| editor.note_copy()>
             <div class="versions">
                 <ol>
                     <For each=move || history.versions.get() children=version
