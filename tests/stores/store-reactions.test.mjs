@@ -156,7 +156,7 @@ scene('live() reads again after a revision that is too large for its watch', asy
       throw new EtcdError(Code.InvalidArgument, reason);
     },
     calls: { namespace: '', session: { way: { capabilities: {} } } },
-    closed: closed.signal,
+    closedBy: [closed.signal],
     time: REAL_TIME,
   };
   for await (const kvs of new Live(source, { bytes: true })) if (kvs.length === 0) closed.abort();

@@ -337,7 +337,9 @@ export class Live {
     this.#report(false);
     const listeners = [...this.#listeners];
     const { onEnd, signal } = this.#options;
-    const isClosed = this.#source.closedBy.some(({ aborted }) => aborted);
+    // A guest that leaves closes its transport before its client.
+    const isClosed =
+      this.#source.closedBy.some(({ aborted }) => aborted) || isKind(error, 'Closed');
     const hasFailed = !isClosed && !signal?.aborted;
     if (hasFailed && (onEnd || (this.#wasDropped && !this.#value))) {
       [this.#entries, this.#revision] = [[], -1];
