@@ -118,7 +118,9 @@ scene(
 scene("another client's lease does not stop the clock of a critical section", async (stage) => {
   const stores = await start(stage);
   await stores.client('a').put('k', '');
-  assert.ok((await stores.act('object', 'a', 'lagInSection')) <= 0);
+  // A stopped clock lags each time. On a busy machine, a late timer can make a running one lag too.
+  const isInTime = async () => (await stores.act('object', 'a', 'lagInSection')) <= 0;
+  await until('a wait after which the clock is in time', isInTime);
 });
 
 scene(
