@@ -72,6 +72,21 @@ scene('a copy loses no update after its first put, or if it is from History', as
   }
 });
 
+scene('a download loses no update after Load it, or after a later cut', async (stage) => {
+  const { etcdctl, tab } = await serverWithPage(stage, (it) => it.run('put', 'a', 'one'));
+  const { page } = tab;
+  await downloads(tab);
+  await tab.edit('a');
+  await press(tab, 'Download');
+  await etcdctl.run('put', 'a', 'theirs');
+  await press(tab, 'Load it');
+  await page.dispatchEvent('#value', 'cut');
+  await page.fill('#value', 'one, edited');
+  await press(tab, 'Put');
+  await tab.says(CONFLICT, /copied it.*theirs/);
+  assert.equal(await etcdctl.value('a'), 'theirs');
+});
+
 scene('the undo of a folder goes on where it has stopped', async (stage) => {
   stage.expects(...HUB_GONE);
   const fill = async (etcdctl) => {
@@ -116,6 +131,25 @@ scene('Deleted keys are read anew after a rollback', async (stage) => {
   await rename(copy, server.dir);
   await server.start();
   await tab.says('[data-field=deletions]', /^No key found/);
+});
+
+scene('another action does not pass for a put that was not sent', async (stage) => {
+  const { etcdctl, tab } = await serverWithPage(stage, (it) => it.run('put', 'a', 'one'));
+  const { page } = tab;
+  await tab.edit('a');
+  await page.fill('#value', 'mine');
+  await page.fill('#ttl', '600');
+  await page.evaluate(delayRequests);
+  await press(tab, 'Set expiry');
+  await press(tab, 'Put');
+  await page.evaluate(() => self.release());
+  await tab.says(ANSWER, /^Change the expiry.*saved/);
+  assert.equal(await etcdctl.value('a'), 'one');
+  await page.getByText('Your edit is not stored yet.').waitFor();
+
+  await press(tab, 'Put');
+  await tab.says(ANSWER, /^Put.*saved/);
+  await tab.says('[data-field=unstored]', /^$/);
 });
 
 scene('Access says that a change was not sent while another was waiting', async (stage) => {

@@ -6,13 +6,15 @@ use api::kv::KeyValue;
 /// The most keys whose copy is remembered.
 const KEYS_MAX: usize = 20;
 
-/// The last copied version of each key, the newest copy last.
+/// The first copied version of each key. The key that was copied last is at the end.
 #[derive(Clone, Debug, Default)]
 pub struct Copies(Vec<KeyValue>);
 
 impl Copies {
-    /// Records that the user has taken a version along.
+    /// Records that the user has taken a version along. An earlier copy of its key stays, because
+    /// the user may still have that too.
     pub fn add(&mut self, kv: KeyValue) {
+        let kv = self.0.iter().find(|earlier| earlier.key == kv.key).cloned().unwrap_or(kv);
         self.remove(&kv.key);
         if self.0.len() == KEYS_MAX {
             self.0.remove(0);

@@ -113,7 +113,7 @@ impl BulkUndo {
         while let Some(pairs) = groups.pop() {
             match (txn(self.connection, undo::txn(pairs)).await, pairs) {
                 (Ok((answer, _)), _) if undo::are_back(pairs, &answer) => {
-                    tally.restored += pairs.len() as u64
+                    tally.restored += pairs.len() as u64;
                 }
                 // A key whose lease has expired cannot be restored.
                 (Ok(_) | Err(Error::LeaseNotFound), [kv]) => tally.skipped.push(kv.key.clone()),

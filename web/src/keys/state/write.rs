@@ -99,9 +99,12 @@ impl Editor {
     /// Loads the newest version into the fields, and follows the cluster again.
     pub(crate) fn take_theirs(self) {
         if let Some(basis) = self.basis.get_untracked() {
+            // Without a conflict, the user has not chosen between the copy and this version.
+            if self.conflict.read_untracked().is_some() {
+                self.copies.write_value().remove(&basis.latest.key);
+            }
             self.begin_turn();
             self.report.show(None);
-            self.copies.write_value().remove(&basis.latest.key);
             if !basis.is_gone() {
                 self.fill(&basis.latest);
                 self.ttl.set(String::new());

@@ -55,6 +55,10 @@ pub(crate) fn Footer(cluster: Connection) -> impl IntoView {
         let state = if editor.is_edited() { "Not stored yet. " } else { "" };
         is_shown.then(|| format!("{state}Ctrl+Enter puts the key.{escapes}"))
     };
+    // The success of another action must not pass for that of a put.
+    let unstored = move || {
+        (kind.get() == "done" && editor.is_edited()).then_some("Your edit is not stored yet.")
+    };
     view! {
         <div class="foot" data-outcome=kind>
             <div class="writes" hidden=move || !shows_key.get()>
@@ -68,6 +72,7 @@ pub(crate) fn Footer(cluster: Connection) -> impl IntoView {
                 <Waiting pending/>
                 <p class="done" role="status" data-field="put-answer">{done}</p>
                 <p id="put-error" class="error" role="alert">{error}</p>
+                <p class="soft" role="status" data-field="unstored">{unstored}</p>
             </div>
             <Undo/>
             <UndoMany/>
