@@ -75,11 +75,16 @@ export class Cluster {
     }
     this.#streams.set(session, { member, hear, lost });
     const end = () => this.#streams.delete(session) && member.post({ type: 'end', session });
+    const refuse = (error) => {
+      if (!this.#streams.has(session)) return;
+      end();
+      lost(error);
+    };
     const say = (message) => {
-      const text = said(message);
-      const refusal = sizeError(text);
-      if (!refusal) member.post({ type: 'ask', session, id: 0, path, request: text, token });
-      else queueMicrotask(() => end() !== false && lost(refusal));
+      const encoded = said(message);
+      const refusal = sizeError(encoded);
+      if (refusal) queueMicrotask(() => refuse(refusal));
+      else member.post({ type: 'ask', session, id: 0, path, request: encoded, token });
     };
     if (request !== undefined) say(request);
     return {
