@@ -20,6 +20,18 @@ async fn the_list_shows_an_earlier_revision_and_comes_back() {
 }
 
 #[test]
+async fn a_value_that_could_not_be_read_is_reported_and_read_again() {
+    let screen = Screen::keys(&[("k", "one"), ("k", "two")]).await;
+    screen.says("[data-key=k]", "two").await;
+    screen.member().serializable_error = Some(Error::Timeout);
+    screen.fill("#revision", "2").await;
+    screen.says("[data-field=read-error]", "timed out").await;
+    screen.member().serializable_error = None;
+    screen.says("[data-key=k]", "one").await;
+    assert!(!screen.whole_text().contains("timed out"));
+}
+
+#[test]
 async fn a_wrong_revision_leaves_no_rows() {
     for (revision, error) in
         [("99", "required revision is a future revision"), ("-5", "“-5” is not a revision")]

@@ -43,6 +43,8 @@ pub(crate) struct Member {
     pub(crate) last_txn: Option<Served>,
     /// The error with which each read of keys fails.
     pub(crate) read_error: Option<Error>,
+    /// The error with which each serializable read fails, such as that of a row's value.
+    pub(crate) serializable_error: Option<Error>,
 }
 
 impl Member {
@@ -58,6 +60,7 @@ impl Member {
             loss: None,
             last_txn: None,
             read_error: None,
+            serializable_error: None,
         }
     }
 
@@ -137,6 +140,11 @@ impl Member {
         match request {
             Request::Range(range) if !self.may_read(user, &range.key) => {
                 Err(Error::PermissionDenied)
+            }
+            Request::Range(RangeRequest { serializable: true, .. })
+                if let Some(error) = &self.serializable_error =>
+            {
+                Err(error.clone())
             }
             Request::Range(range) => match &self.read_error {
                 Some(error) => Err(error.clone()),

@@ -73,7 +73,7 @@ pub(crate) struct Tasks {
     /// Whether the list has gone to the user's only prefix. It does so once.
     has_started_at_prefix: bool,
     pub(crate) watch: Option<WatchId>,
-    /// The keys whose values are being read.
+    /// The keys whose values are being read, or could not be read.
     pub(crate) values: BTreeSet<Bytes>,
     read_timer: Option<TimeoutHandle>,
     pub(crate) value_timer: Option<TimeoutHandle>,

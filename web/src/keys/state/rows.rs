@@ -11,7 +11,7 @@ use leptos::prelude::*;
 
 use crate::keys::rules::key_table::KeyTable;
 use crate::keys::state::list::{DEBOUNCE, Keys, clear};
-use crate::page::state::connection::{TIMEOUTS, now};
+use crate::page::state::connection::{TIMEOUTS, now, unexpected_response};
 
 /// The minimum interval between two redraws of the list.
 pub(crate) const DRAW_INTERVAL_MS: u64 = 100;
@@ -134,17 +134,21 @@ impl Keys {
             if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {
                 return;
             }
+            let kvs = match answer.result {
+                Ok(Response::Range(RangeResponse { kvs, .. })) => kvs,
+                // The key stays in `values`, so that only the next listing reads it again.
+                Ok(_) => return self.handle_read_error(&unexpected_response()),
+                Err(error) => return self.handle_read_error(&error),
+            };
             self.tasks.update_value(|tasks| {
                 tasks.values.remove(&key);
             });
-            if let Ok(Response::Range(RangeResponse { kvs, .. })) = answer.result {
-                self.table.update_untracked(|table| {
-                    if let (Some(listing), Some(kv)) = (table.listing_mut(), kvs.first()) {
-                        listing.set_value(kv, false);
-                    }
-                });
-                self.draw();
-            }
+            self.table.update_untracked(|table| {
+                if let (Some(listing), Some(kv)) = (table.listing_mut(), kvs.first()) {
+                    listing.set_value(kv, false);
+                }
+            });
+            self.draw();
         });
     }
 }
