@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! needs      tools, prepared before the first step; errors say how to install them
-//! steps      three at a time; the run goes on if one fails; logs in target/test-logs
+//! steps      two at a time; the run goes on if one fails; logs in target/test-logs
 //! failures   printed again at the end
 //! summary    N passed, N failed, N skipped
 //! ```
@@ -40,8 +40,9 @@ use crate::compile::{self, Kind};
 use crate::packaging::{self, generated, go, package, site};
 use crate::{edge, processor_time, root, run};
 
-/// The steps that run at a time. Tests wait for much of their time, so these fit on two cores.
-const JOBS: usize = 3;
+/// The steps that run at a time. A third one on two cores starves the members in browsers, whose
+/// requests then time out.
+const JOBS: usize = 2;
 
 /// What a run of all steps says first, before it installs anything.
 const NOTICE: &str = "\
