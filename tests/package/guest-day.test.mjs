@@ -120,7 +120,7 @@ const INCIDENTS = {
   },
 
   async 'a busy line'(world, page) {
-    const ms = world.between(500, 2500);
+    const ms = world.between(500, 1900);
     await isUnnoticed(world, page, async () => {
       for (const socket of world.sockets) socket.download(2, ms);
       await world.run(world.between(ms, 2 * ms));
@@ -128,6 +128,22 @@ const INCIDENTS = {
       assert.equal(await within(world, 7000, page.write(), 'a put'), 'ok');
       await world.run(5000);
     });
+  },
+
+  async 'a backlog on the line'(world, page) {
+    const [attempts, pieces, ms] = [world.attempts, 20, world.between(500, 2500)];
+    const end = world.now + pieces * ms;
+    for (const socket of world.sockets) socket.download(pieces, ms);
+    assert.ok(await world.run(ms + 4100, () => page.state === 'catching-up'));
+    assert.ok(!(await world.run(end - world.now - 1, () => page.state !== 'catching-up')));
+    await isBack(world, page, 2000);
+    assert.equal(world.attempts, attempts);
+  },
+
+  async 'a relay that is cut off from the leader'(world, page) {
+    for (const socket of world.sockets) socket.loseLeader();
+    assert.ok(await world.run(6000, () => page.state === 'offline'));
+    await isBack(world, page, 16_000);
   },
 
   async 'a handshake that takes longer than the first attempt'(world, page) {

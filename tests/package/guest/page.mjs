@@ -12,7 +12,7 @@ import { Contact } from '../../../worker/package/host/contact.js';
 import { Guest } from '../../../worker/package/host/guest.js';
 import { Host } from '../../../worker/package/host/host.js';
 import { passOn } from '../../../worker/package/host/member.js';
-import { HELLO, REQUEST } from './world.mjs';
+import { GONE, HELLO, REQUEST } from './world.mjs';
 
 const TIMEOUT_MS = 7000;
 const LOAD_MS = 200;
@@ -47,6 +47,7 @@ class ModelMember {
 
   frame(_now, _link, [kind, number]) {
     if (kind === REQUEST) this.#answer(number, 0, '{}');
+    if (kind === GONE) this.linkDown();
     if (kind !== HELLO) return;
     this.#isLinked = true;
     this.#report();

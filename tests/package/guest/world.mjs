@@ -12,7 +12,7 @@ import {
 } from '../../../worker/package/generated/constants.js';
 
 /** The first byte of a frame. The second is the number of a request. */
-export const [HELLO, REQUEST, DATA] = [1, 2, 3];
+export const [HELLO, REQUEST, DATA, GONE] = [1, 2, 3, 4];
 /** The round trips from an open socket to a link with the leader. */
 const HANDSHAKE_TRIPS = 4;
 
@@ -94,6 +94,7 @@ const socketsOf = (world) =>
     /** The time until which a download fills the line. */
     #busyUntil = 0;
     #isResting = false;
+    #reachesLeader = true;
     /** The relay's intervals since the member's last message. */
     #silence = 0;
 
@@ -114,7 +115,7 @@ const socketsOf = (world) =>
         this.#isResting = message === REST_OFFER;
         this.#silence = 0;
       });
-      if (typeof message === 'string') return;
+      if (typeof message === 'string' || !this.#reachesLeader) return;
       const [kind, number] = message;
       if (kind === HELLO && number < world.firstMember)
         this.#later(world.tripMs, () => this.end(CloseCode.Uninvited));
@@ -127,6 +128,12 @@ const socketsOf = (world) =>
         this.#busyUntil = Math.max(this.#busyUntil, world.now) + ms;
         this.#deliver(0, new Uint8Array(64 * 1024).fill(DATA));
       }
+    }
+
+    /** Cuts the relay off from the leader. Its keepalives go on. */
+    loseLeader() {
+      this.#reachesLeader = false;
+      this.#deliver(0, [GONE]);
     }
 
     close() {

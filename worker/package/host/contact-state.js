@@ -4,7 +4,7 @@
 //
 //               sees the leader                  the probe is answered
 //   connecting ────────────────► catching-up ◄────────────────────────────► connected
-//     │ ▲ ▲                        ▲   │       it fails, or data is missing      │
+//     │ ▲ ▲                        ▲   │       it fails, or the member lags      │
 //     │ │ └─ no leader, or no quorum ──┴─────────────────────────────────────────┘
 //     │ └─ wake                    │
 //     ▼    │                       │
@@ -12,6 +12,9 @@
 //
 // A member is offline after a grace without a leader. One that wakes while it is connected is `checking`
 // until a new probe has ended, so that no write goes into a dead socket.
+//
+// The answer to a probe queues behind the data that is on its way. So a probe also measures the lag, and
+// one begins whenever much data arrives.
 
 import { CloseCode } from '../generated/constants.js';
 
@@ -36,6 +39,14 @@ const GRACE_TICKS = 5;
 const UNINVITED_TICKS = 3;
 /** A connected member that lacks data for so many ticks is catching up. */
 const BEHIND_TICKS = 2;
+/** A connected member begins a probe after a tick with so many bytes. Heartbeats have fewer. */
+const BUSY_BYTES = 4096;
+/** A member lags if its probe has no answer for so many ticks. */
+const LATE_TICKS = 3;
+/** A late answer behind so many bytes is outdated: more data may have queued up meanwhile. */
+const BACKLOG_BYTES = 32 * 1024;
+/** A socket is replaced after so many ticks without a leader. The number doubles within these bounds. */
+const [FIRST_PATIENCE_TICKS, LAST_PATIENCE_TICKS] = [15, 60];
 /** A start fails after so many ticks without a socket, … */
 const NO_SOCKET_TICKS = 8;
 /** … or without a frame. Those who join together have to wait for each other. */
@@ -51,11 +62,14 @@ export class ContactState {
   /** @type {number | undefined} The number of the probe that has to be in flight. */
   probe;
   #probes = 0;
+  /** The ticks since the last probe began, and the bytes that have arrived in them. */
+  #probeWait = { ticks: 0, bytes: 0 };
   /** The leader and the missing voters when the last probe began. Each change needs a new one. */
   #probedView = '';
   #hasBeenConnected = false;
   /** The ticks in a row for which each condition has held. */
-  #ticks = { unreached: 0, noSocket: 0, silent: 0, behind: 0 };
+  #ticks = { unreached: 0, noSocket: 0, silent: 0, behind: 0, leaderless: 0 };
+  #patienceTicks = FIRST_PATIENCE_TICKS;
 
   get wasUpToDate() {
     return this.state === 'connected' || this.state === 'checking';
@@ -95,7 +109,9 @@ export class ContactState {
   noteAnswer(probe, hasSucceeded) {
     if (probe !== this.probe) return;
     this.probe = undefined;
-    if (hasSucceeded) {
+    if (hasSucceeded && this.#isProbeLate && this.#probeWait.bytes >= BACKLOG_BYTES) {
+      this.#beginProbe();
+    } else if (hasSucceeded) {
       this.state = 'connected';
       this.#hasBeenConnected = true;
       this.#ticks.behind = 0;
@@ -116,19 +132,46 @@ export class ContactState {
     this.#beginProbe();
   }
 
-  /** @param {boolean} hasFrames whether any have arrived since the last tick */
-  tick(hasFrames) {
-    const { unreached, noSocket, silent, behind } = this.#ticks;
+  /**
+   * Returns what the host has to do.
+   *
+   * @param {number} bytes those of the frames that have arrived since the last tick
+   * @returns {'replace socket' | undefined}
+   */
+  tick(bytes) {
+    const { unreached, noSocket, silent, behind, leaderless } = this.#ticks;
+    const isFedByLeader = bytes >= BUSY_BYTES && this.#survey().seesLeader;
     this.#ticks = {
       unreached: unreached + 1,
       noSocket: noSocket + 1,
-      silent: hasFrames ? 0 : silent + 1,
+      silent: bytes > 0 ? 0 : silent + 1,
       behind: this.report?.download ? behind + 1 : 0,
+      leaderless: this.socket.isOpen && !isFedByLeader ? leaderless + 1 : 0,
     };
+    this.#measureLag(bytes);
     if (this.state === 'connected' && this.#ticks.behind >= BEHIND_TICKS)
       this.state = 'catching-up';
     if (this.state !== 'connected' && !this.probe) this.#probedView = '';
     this.#update();
+    if (this.#ticks.leaderless < this.#patienceTicks) return undefined;
+    this.#ticks.leaderless = 0;
+    this.#patienceTicks = Math.min(2 * this.#patienceTicks, LAST_PATIENCE_TICKS);
+    return 'replace socket';
+  }
+
+  get #isProbeLate() {
+    return this.#probeWait.ticks >= LATE_TICKS;
+  }
+
+  /** @param {number} bytes */
+  #measureLag(bytes) {
+    if (this.probe) {
+      this.#probeWait.ticks += 1;
+      this.#probeWait.bytes += bytes;
+      if (this.wasUpToDate && this.#isProbeLate) this.state = 'catching-up';
+    } else if (this.state === 'connected' && bytes >= BUSY_BYTES) {
+      this.#beginProbe();
+    }
   }
 
   #update() {
@@ -150,7 +193,8 @@ export class ContactState {
   #reach() {
     if (!this.wasUpToDate) this.state = 'catching-up';
     this.socket = { isOpen: this.socket.isOpen };
-    this.#ticks.unreached = this.#ticks.noSocket = 0;
+    this.#ticks.unreached = this.#ticks.noSocket = this.#ticks.leaderless = 0;
+    this.#patienceTicks = FIRST_PATIENCE_TICKS;
   }
 
   #lose() {
@@ -160,6 +204,7 @@ export class ContactState {
 
   #beginProbe() {
     this.probe = ++this.#probes;
+    this.#probeWait = { ticks: 0, bytes: 0 };
     this.#probedView = this.#survey().view;
   }
 

@@ -35,7 +35,8 @@ export class Contact {
   #calls = new Set();
   /** What the member and the client have last been given. */
   #applied = { probe: 0, cause: '', status: '' };
-  #frames = 0;
+  /** The host's count at the last tick. */
+  #receivedBytes = 0;
   /** By the wall clock, which goes on while a device sleeps. */
   #awakeAt = Date.now();
 
@@ -106,8 +107,9 @@ export class Contact {
   #tick() {
     this.#wakeIfSlept();
     if (!this.#machine.report) return;
-    this.#machine.tick(this.#frames !== this.#host.frames);
-    this.#frames = this.#host.frames;
+    const action = this.#machine.tick(this.#host.receivedBytes - this.#receivedBytes);
+    this.#receivedBytes = this.#host.receivedBytes;
+    if (action === 'replace socket') this.#host.replaceSockets();
     // The message that has ended a check may have arrived before a sleep.
     if (this.#calls.size > 0 || this.#machine.state !== 'connected') this.#host.checkSockets();
     // `open` has no timer, and checks its time limit with each status.

@@ -152,6 +152,10 @@ class Relay {
     this.#change((now) => this.#state.check(now, false));
   }
 
+  replace() {
+    if (this.#socket?.readyState === WebSocket.OPEN) this.#lose(CloseCode.Full);
+  }
+
   #change(change, isSending = false) {
     const now = performance.now();
     const wasResting = this.#state.state === 'resting';
@@ -333,7 +337,7 @@ export class Host {
   #wakesAt = 0; // when the timer of the next tick is due
   // Between the links and the member, while somebody plays with it: see stage.js.
   stage = null;
-  frames = 0; // that have arrived
+  receivedBytes = 0; // of all frames
   onsocket; // is told whether a link is open, and its close code
   #held = null; // what waits while the member is frozen
   #isInCall = false; // whether the module is running
@@ -455,7 +459,7 @@ export class Host {
     const enter = (what, ...told) =>
       this.#enter(what, (m) => m[what](this.#now(), number, ...told));
     const tell = (what, ...told) => {
-      if (what === 'frame') this.frames += 1;
+      if (what === 'frame') this.receivedBytes += told[0].length;
       if (what === 'frame' && this.stage) this.stage.in(told[0], () => enter(what, ...told));
       else enter(what, ...told);
       if (what === 'linkUp' || what === 'linkDown') this.onsocket?.(what === 'linkUp', told[0]);
@@ -499,6 +503,11 @@ export class Host {
   // A request has no answer.
   checkSockets() {
     for (const link of this.#links) link.check?.();
+  }
+
+  // The sockets reach no leader. Each ends as if its relay had asked the member to try again.
+  replaceSockets() {
+    for (const link of this.#links) link.replace?.();
   }
 
   // Nobody waits for an answer any more.
