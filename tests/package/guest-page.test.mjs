@@ -26,7 +26,7 @@ async function start(stage) {
     })()`);
     return page;
   };
-  return { server, line, tab };
+  return { server, site, line, tab };
 }
 
 const shows = (page, state) =>
@@ -74,29 +74,30 @@ scene('a page ends its presence when it goes', async (stage) => {
   }
 });
 
-scene('a hidden tab ends its presence when it is closed', async (stage) => {
-  const { server, tab } = await start(stage);
-  const people = () => server.etcdctl.run('get', '--prefix', '--keys-only', 'here/');
-  const owner = await tab();
-  await owner.evaluate(
-    "void (new BroadcastChannel('hidden').onmessage = ({ data }) => (globalThis.last = data))",
-  );
-  // Chromium closes a page without `pagehide` if it does not answer within half a second. Such a tab
-  // stays present for its lease, and does not count.
-  for (let count = 0, hidden = 0; hidden < 3; count += 1) {
-    const [page, key] = [await tab(), `here/${count}/ann`];
-    await page.evaluate(`etcd.present('${key}', '', { ttl: 3600 }).then(() => {})`);
-    await page.evaluate(
-      `addEventListener('pagehide', () => new BroadcastChannel('hidden').postMessage('${key}'))`,
-    );
-    await owner.bringToFront();
-    await until('the handover', () => owner.evaluate(ownsLock, 'd'));
-    await page.evaluate("etcd.get('k')");
-    await Promise.all([page.waitForEvent('close'), page.close({ runBeforeUnload: true })]);
-    if ((await owner.evaluate('globalThis.last')) !== key) continue;
-    hidden += 1;
-    await until('the end of the presence', async () => !(await people()).includes(key));
-  }
+scene('other tabs end the presence of a tab that goes without a word', async (stage) => {
+  const { server, site, tab } = await start(stage);
+  const people = async () =>
+    (await server.etcdctl.run('get', '--prefix', '--keys-only', 'here/')).match(/(?<=\/)\w+/g);
+  const arrive = async (name) => {
+    const page = await tab();
+    // A crashed page gets no `pagehide`, nor does a busy one that Chromium closes.
+    await page.evaluate("addEventListener('pagehide', (e) => e.stopImmediatePropagation(), true)");
+    await page.evaluate(`etcd.present('here/${name}', '', { ttl: 3600 }).then(() => {})`);
+    await until('the handover', () => page.evaluate(ownsLock, 'd'));
+    return page;
+  };
+  const goes = async (page, name) => {
+    await page.close();
+    await until(`the end of ${name}`, async () => !(await people()).includes(name));
+  };
+  const pages = {};
+  for (const name of ['frozen', 'hidden', 'stays', 'owner']) pages[name] = await arrive(name);
+  const setState = (state) => site.send('Page.setWebLifecycleState', { state }, pages.frozen);
+  await setState('frozen');
+  await goes(pages.hidden, 'hidden');
+  await goes(pages.owner, 'owner');
+  assert.deepEqual(await people(), ['frozen', 'stays']);
+  await setState('active');
 });
 
 scene("a tab's unsent write is not sent as the next user of another tab", async (stage) => {

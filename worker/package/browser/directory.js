@@ -11,6 +11,7 @@ import { partsOf } from '../host/paths.js';
 import { directoryOf, namesIn } from './files.js';
 import { TAKEN } from './opfs.js';
 import { wasmModule } from './parts.js';
+import { PresenceLocks } from './sharing/presence-locks.js';
 import { ALL, acquire, frozenError, nameOf, openChannel } from './sharing/protocol.js';
 import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
 import { StandbyThread, Thread } from './threads.js';
@@ -102,7 +103,9 @@ export async function share(
     ...names.map(async (_, index) => hasThreads !== false && threadAt(index).vacate()),
   ]);
   const vacate = () => Promise.all(threads.map((thread) => thread.vacate()));
-  return SharedDirectory.open(thisBrowser(), {
+  const browser = thisBrowser();
+  const presences = new PresenceLocks(browser, dir);
+  const shared = await SharedDirectory.open(browser, {
     path: dir,
     exists,
     joining: join ? (joining ?? {}) : undefined,
@@ -117,8 +120,12 @@ export async function share(
         throw error;
       }
     },
-    close: () => threads.forEach((thread) => thread.fail('the directory is closed')),
+    close() {
+      presences.close();
+      for (const thread of threads) thread.fail('the directory is closed');
+    },
   });
+  return Object.assign(shared, { presences });
 }
 
 /** A restore needs random access. The browser may keep a Blob in memory. @param {any} backup */

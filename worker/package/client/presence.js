@@ -70,6 +70,8 @@ class Keeper {
   #hasArrived = false;
   /** @type {string | undefined} */
   #lastLease;
+  /** @type {(() => void) | undefined} Releases the lock of that lease, after which other tabs revoke it. */
+  #unlockLast;
   /** @type {import('../index.js').Lease | undefined} */
   #lease;
   #over = new AbortController();
@@ -77,6 +79,8 @@ class Keeper {
   #resolve = () => {};
   /** @type {Promise<void> | undefined} */
   #running;
+  /** @type {Promise<void> | undefined} */
+  #deleting;
 
   /** @param {Parts} parts @param {Data} key @param {Data} value @param {number} ttl @param {Retries} retries */
   constructor(parts, key, value, ttl, retries) {
@@ -106,7 +110,8 @@ class Keeper {
     if (this.signal.aborted) return;
     this.#over.abort(new EtcdError(Code.Canceled, 'this presence has left', { kind: 'Closed' }));
     // The write is called at once, so that a `close()` that follows finishes it.
-    await Promise.all([this.#delete(), this.#running]);
+    this.#deleting = this.#delete();
+    await Promise.all([this.#deleting, this.#running]);
   }
 
   async #delete() {
@@ -134,6 +139,8 @@ class Keeper {
       await this.#pause(failure);
     }
     way.hold(-1);
+    await this.#deleting?.catch(() => {});
+    this.#unlockLast?.();
   }
 
   /** @param {unknown} code */
@@ -169,7 +176,7 @@ class Keeper {
 
   /** Resolves when the lease is lost. */
   async #byLease() {
-    const { etcd, time } = this.#parts;
+    const { etcd, time, way } = this.#parts;
     const lease = await etcd.lease(this.#ttl, { signal: this.signal });
     this.#lease = lease;
     const signal = anySignal([this.signal, lease.signal]);
@@ -182,11 +189,14 @@ class Keeper {
       lease.revoke().catch(() => {});
     };
     page?.addEventListener('pagehide', hide, { signal });
+    const unlock = await way.capabilities.lockPresence?.(lease.id);
     try {
       for (;;) {
         const put = () => this.#put(lease.id, signal);
         const { revision } = await repeat(put, time, { signal, withinMs: Infinity });
-        this.#lastLease = lease.id;
+        // A lease that was only presumed lost has kept the key until now.
+        if (this.#lastLease !== lease.id) this.#unlockLast?.();
+        [this.#lastLease, this.#unlockLast] = [lease.id, unlock];
         this.#noteArrival();
         // This also returns after a compaction.
         await deleted(etcd, this.#key, revision, signal);
@@ -197,6 +207,7 @@ class Keeper {
       if (shownAgain) await abortable(shownAgain, this.signal).catch(() => {});
       else this.#retries.report(this.signal.aborted ? undefined : (lease.signal.reason ?? error));
     } finally {
+      if (this.#lastLease !== lease.id) unlock?.();
       if (!lease.signal.aborted) await release(lease, time);
     }
   }

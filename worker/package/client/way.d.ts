@@ -25,6 +25,11 @@ export interface Capabilities {
   readonly isStore?: boolean;
   /** For members in a directory of this process or page: whether they are those of `openStore`. */
   readonly compactsItself?: boolean;
+  /**
+   * Set if tabs share the members. It takes a lock that stands for the lease of a presence, and returns the
+   * function that releases it. Other tabs revoke the lease once the lock is free.
+   */
+  readonly lockPresence?: (lease: string) => Promise<() => void>;
   readonly order?: Order;
   /** With the order `'puts'`: a name that two puts share only if they keep their order. */
   readonly putLane?: string;

@@ -8,11 +8,12 @@ export class LocalWay {
   #isAlone;
   #guest;
   #compactsItself;
+  #lockPresence;
   /** @type {(() => Promise<unknown>) | undefined} Set until the first write. */
   #persistStorage;
 
   /**
-   * @param {Way} members
+   * @param {Way & { presences?: { hold(lease: string): Promise<() => void> } }} members
    * @param {{ limits?: { sleeps?: boolean }, persistStorage?: () => Promise<unknown> }} platform
    * @param {Partial<Record<'dir' | 'join' | 'follow' | 'offline' | 'interactive' | 'persist', unknown>>} options
    * @param {string[]} names those of the members
@@ -24,6 +25,7 @@ export class LocalWay {
     names,
   ) {
     this.#members = members;
+    this.#lockPresence = members.presences?.hold.bind(members.presences);
     // In a larger cluster, a write that is proposed again after an election may come after a later one.
     this.#isAlone = names.length === 1 && !join && !follow;
     if (join) this.#guest = { isInteractive: Boolean(interactive), hasCopy: Boolean(offline) };
@@ -40,6 +42,7 @@ export class LocalWay {
       putLane,
       guest: this.#guest,
       compactsItself: this.#compactsItself,
+      lockPresence: this.#lockPresence,
     };
   }
 

@@ -81,6 +81,7 @@ export const opener = (platform) => taking('open', 1, async function open(option
       throw error;
     });
     const transport = loggedIn(new LocalWay(way, platform, options, chosen), login, token);
+    await way.presences?.watch(transport);
     const client = new Client(transport, server, clientTime(clock, seed));
     if (dir !== undefined) trackClose(client, dir);
     if (options.join) allowLeaving(client, way, () => isShared && platform.deleteDirectory(dir));
