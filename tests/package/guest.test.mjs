@@ -1,6 +1,7 @@
 // A guest of a real server, on a line that fails. guest-day.test.mjs has the times.
 
 import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -136,6 +137,16 @@ scene('a put outlasts a failed first attempt, and ends without an invitation', a
   await operator.call('cluster/member/remove', { ID });
   const removed = await open({ join: link, interactive: true });
   await assert.rejects(removed.put('k', ''), { notApplied: true });
+});
+
+scene('a guest that leaves ends its views before it deletes its copy', async (stage) => {
+  const { open } = await start(stage);
+  const [etcd, dir] = [await open(), join(stage.dir, 'guest')];
+  const lists = etcd.live('n/', { prefix: true })[Symbol.asyncIterator]();
+  await lists.next();
+  const end = lists.next().then(({ done }) => [done, readdirSync(dir).length > 0]);
+  await kvorum.leave(etcd);
+  assert.deepEqual([await end, await readdir(dir)], [[true, true], []]);
 });
 
 scene('a refused join leaves its directory free', async (stage) => {

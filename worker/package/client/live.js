@@ -337,9 +337,7 @@ export class Live {
     this.#report(false);
     const listeners = [...this.#listeners];
     const { onEnd, signal } = this.#options;
-    // A guest that leaves closes its transport before its client.
-    const isClosed =
-      this.#source.closedBy.some(({ aborted }) => aborted) || isKind(error, 'Closed');
+    const isClosed = this.#source.closedBy.some(({ aborted }) => aborted);
     const hasFailed = !isClosed && !signal?.aborted;
     if (hasFailed && (onEnd || (this.#wasDropped && !this.#value))) {
       [this.#entries, this.#revision] = [[], -1];

@@ -112,6 +112,8 @@ export class Guest {
   capabilities = { takesProtobuf: true };
   /** @type {((reason: string) => void) | undefined} Is called when the member has ended, and a new start may help. */
   onended;
+  /** @type {(() => Promise<void>) | undefined} Closes the client of a member that has left, before its transport. */
+  onleft;
   #platform;
   #options;
   #name;
@@ -507,7 +509,7 @@ export class Guest {
     } finally {
       this.hold(-1);
     }
-    await this.close();
+    await (this.onleft?.() ?? this.close());
     await this.#directory?.clear();
     return {};
   }

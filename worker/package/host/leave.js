@@ -12,10 +12,12 @@ const leavers = new WeakMap();
  * Lets `leave` take this client.
  *
  * @param {Pick<import('../index.js').Client, 'close' | 'namespace'>} client
- * @param {import('../client/way.js').Way} way
+ * @param {import('../client/way.js').Way & { onleft?: () => Promise<void> }} way a guest, or a shared directory
  * @param {() => unknown} endOtherTabs which would join again
  */
 export function allowLeaving(client, way, endOtherTabs) {
+  // Views would take the end of the transport for a failure while their client is open.
+  way.onleft = () => client.close();
   leavers.set(client, async () => {
     // The close of a namespace waits for the writes of its client, and leaves that open.
     await client.namespace('').close();
