@@ -266,6 +266,11 @@ async fn an_invitation_to_a_replica_ends_with_its_lease() {
     let mut ours = replica(&source, &[]);
     ours.start();
     wait_until_loaded(&ours).await;
+    let invitation = Some(Invitation { lease: 7, ..<_>::default() });
+    let add = MemberAddRequest { invitation, ..<_>::default() };
+    let refusal = ClusterClient::new(ours.channel()).member_add(add).await.expect_err("no lease");
+    assert!(refusal.message().contains("has not copied that lease"), "{refusal}");
+
     let granted = try_ctl(&source, "lease grant 1000").out;
     let id = granted.split(' ').nth(1).expect("an id");
     let lease = i64::from_str_radix(id, 16).expect("a number");

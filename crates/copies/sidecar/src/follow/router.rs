@@ -4,18 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use api::cluster::MemberAddRequest;
 use api::kv::RangeRequest;
 use api::maintenance::AlarmAction;
 use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
 use api::sidecar::{MemberState, SessionAnswer, SessionMessage};
 use api::watch::{WatchCreateRequest, WatchRequest};
-use api::{Bytes, Error, Message as _, Result};
+use api::{Bytes, Code, Error, Message as _, Result};
 use futures_util::future::join;
 use mvcc::check;
 use tokio::sync::Semaphore;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::leader::LeaderCheck;
+use super::local;
 use super::newest::NewestRevision;
 use super::operator::Operator;
 use super::source::Source;
@@ -276,7 +278,23 @@ impl Router {
         if is_backup {
             self.users.update_for_backup().await;
         }
+        if let Request::MemberAdd(add) = request {
+            self.check_invitation(add).await?;
+        }
         Ok(Route::Local)
+    }
+
+    /// Refuses an invitation whose lease this member lacks. The followed cluster grants all leases,
+    /// and only a later poll copies them.
+    async fn check_invitation(&self, add: &MemberAddRequest) -> Result<()> {
+        let id = add.invitation.as_ref().map_or(0, |invitation| invitation.lease);
+        if id == 0 || local::state(&self.member).await?.leases.iter().any(|lease| lease.id == id) {
+            return Ok(());
+        }
+        let text = "kvorum: an invitation needs a lease, and this replica has not copied that \
+                    lease from the followed cluster. Add a server with `member add`, or invite \
+                    after `follow finish`";
+        Err(Error::Other(Code::FailedPrecondition, text.into()))
     }
 
     async fn until_out_of_patience(&self) -> Error {
