@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 
 import { connect } from '../../worker/package/common.js';
 import { need } from '../lib/env.mjs';
+import { checkRepeats } from '../lib/repeats.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Workerd } from '../lib/workerd.mjs';
@@ -19,6 +20,12 @@ const run = async (program, ...args) => (await promisify(execFile)(need(program)
 /** The edit that gives a variable of local.capnp a value in JSON, as wrangler does with numbers. */
 const asJson = (name, value) => ({
   'local.capnp': [`fromEnvironment = "KVORUM_${name}"`, `json = "${value}"`],
+});
+
+scene('a member applies a repeated write once', async (stage) => {
+  const workerd = stage.ends(await Workerd.start(ALONE));
+  await workerd.serves('1');
+  await checkRepeats(workerd.url);
 });
 
 scene('a member dials again after a peer has answered 503', async (stage) => {

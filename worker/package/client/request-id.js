@@ -1,10 +1,10 @@
 // Browsers and Deno send a request again, unasked, if a connection that was in use before breaks
-// ahead of the answer. A write therefore has an ID, by which a store knows its copy. Other hosts
-// ignore the field.
+// ahead of the answer. A write therefore has an ID, by which Kvorum knows its copy. etcd ignores
+// the field.
 
 import { WRITE } from './ttl.js';
 
-const WRITES = /^\/v3\/kv\/(put|deleterange|txn)$/;
+export const WRITES = /^\/v3\/kv\/(put|deleterange|txn)$/;
 const ID = /^\{"kvorum_request":"([\d,]{1,48})",?/;
 
 /** The body of a request by HTTP. @param {string} path @param {object} request */

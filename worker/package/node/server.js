@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { Code, EtcdError } from '../client/error.js';
 import { BATCHED_RENEWALS, WATCH_QUEUE_BYTES, httpStatus } from '../generated/constants.js';
 import { JSON_TYPE, errorLine, resultLine } from '../http/json.js';
+import { Repeats } from '../http/repeats.js';
 import { MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken } from '../http/routes.js';
 import { admit, isAddress } from './authority.js';
 import { builtin } from './builtin.js';
@@ -51,7 +52,8 @@ export async function listen(cluster, address, { unref = false } = {}) {
       return answered.then((list) => withClientUrl(list, clientUrl));
     },
   });
-  const http = builtin('node:http').createServer(HTTP1, (request, response) => answer(seenAt(request.headers.host), request, response));
+  const repeats = new Repeats();
+  const http = builtin('node:http').createServer(HTTP1, (request, response) => answer(seenAt(request.headers.host), repeats, request, response));
   const http2 = builtin('node:http2').createServer(HTTP2);
   http2.on('stream', (stream, headers) => {
     stream.on('error', () => {});
@@ -232,7 +234,7 @@ class Call {
 }
 
 /** A request to the JSON gateway. */
-async function answer(cluster, request, response) {
+async function answer(cluster, repeats, request, response) {
   const token = tokenOf(request.headers);
   const over = new AbortController();
   response.on('close', () => over.abort());
@@ -271,9 +273,13 @@ async function answer(cluster, request, response) {
       response.end();
       return;
     }
-    const result = await cluster.call(path, body, over.signal, token);
-    response.writeHead(200, JSON_TYPE);
-    response.end(JSON.stringify(path === '/v3/lease/keepalive' ? { result } : result));
+    const call = () => cluster.call(path, body, over.signal, token).then(
+      (result) => ({ code: 0, text: JSON.stringify(path === '/v3/lease/keepalive' ? { result } : result) }),
+      ({ code = Code.Unknown, message }) => ({ code, text: message }),
+    );
+    const { code, text } = await repeats.once({ path, body, token, signal: over.signal }, call);
+    if (code === 0) response.writeHead(200, JSON_TYPE).end(text);
+    else fail({ code, message: text });
   } catch (error) {
     fail(error);
   }

@@ -32,6 +32,7 @@ use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::metadata::MetadataMap;
 
+use super::repeats::{self, Answer, Fingerprint, Repeats};
 use super::{CLUSTER_KEY, unimplemented};
 use crate::transport::RemoteAddr;
 use crate::transport::upgrade::{Accepted, upgrade};
@@ -43,6 +44,14 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 const BEARER: &str = "Bearer";
 /// HTTP headers with this prefix become gRPC metadata. The prefix is stripped from their names.
 const METADATA_PREFIX: &str = "grpc-metadata-";
+/// The error for the copy of a write whose outcome is unknown.
+const ANSWER_LOST: &str = "kvorum: this request was made already, and its answer was lost";
+
+#[derive(Clone)]
+struct Gateway {
+    grpc: Router,
+    repeats: Arc<Repeats>,
+}
 
 /// The routes of the gateway. `grpc` has the services that it calls. Unless it `is_enabled`, it
 /// answers as etcd does for a path that it does not know.
@@ -55,10 +64,10 @@ pub(super) fn router(grpc: Router, is_enabled: bool) -> Router {
     Router::new()
         .route("/v3/{*call}", answer.clone())
         .route("/v3beta/{*call}", answer)
-        .with_state(grpc)
+        .with_state(Gateway { grpc, repeats: Arc::new(Repeats::new()) })
 }
 
-async fn answer(State(grpc): State<Router>, request: Request) -> Response {
+async fn answer(State(gateway): State<Gateway>, request: Request) -> Response {
     let Some(call) = gateway::call(request.uri().path()) else {
         return refuse(&Status::not_found("Not Found").into());
     };
@@ -80,7 +89,7 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
         let has_protocol = protocol_token.is_some();
         drop(cookies);
         let mut response =
-            upgrade(request, move |socket| serve_websocket_call(grpc, call, head, socket));
+            upgrade(request, move |socket| serve_websocket_call(gateway.grpc, call, head, socket));
         if has_protocol {
             response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(BEARER));
         }
@@ -91,12 +100,52 @@ async fn answer(State(grpc): State<Router>, request: Request) -> Response {
     }
     let body = request.into_body().into_data_stream();
     let chunks = body.map(|chunk| chunk.map_err(|error| Status::cancelled(error.to_string())));
-    match invoke(grpc, call, head, chunks).await {
+    let requests = requests(call, chunks);
+    match repeats::is_write(call) {
+        true => answer_write(gateway, call, head, requests).await,
+        false => respond(invoke(gateway.grpc, call, head, requests).await),
+    }
+}
+
+/// Answers a put, a deletion or a transaction. One with an id runs only once.
+async fn answer_write(
+    Gateway { grpc, repeats }: Gateway,
+    call: &'static Call,
+    head: tonic::Request<()>,
+    requests: impl Stream<Item = Result<Vec<u8>, Status>>,
+) -> Response {
+    let request = pin!(requests).next().await;
+    let json = request.as_ref().and_then(|request| request.as_ref().ok());
+    let fingerprint = json.and_then(|json| Fingerprint::of(call, head.metadata(), json));
+    let lines = invoke(grpc, call, head, iter(request));
+    let Some(fingerprint) = fingerprint else { return respond(lines.await) };
+    let write = async {
+        match lines.await {
+            Ok(lines) => {
+                Answer { status: StatusCode::OK, json: lines.collect::<String>().await.into() }
+            }
+            Err(refusal) => refusal.answer(),
+        }
+    };
+    match repeats.once(fingerprint, write).await {
+        Some(answer) => answer.into_response(),
+        None => refuse(&Status::unavailable(ANSWER_LOST).into()),
+    }
+}
+
+fn respond(lines: Result<impl Stream<Item = String> + Send + 'static, Refusal>) -> Response {
+    match lines {
         Ok(lines) => {
             let lines = lines.map(Ok::<_, Infallible>);
             ([(CONTENT_TYPE, "application/json")], Body::from_stream(lines)).into_response()
         }
         Err(refusal) => refuse(&refusal),
+    }
+}
+
+impl IntoResponse for Answer {
+    fn into_response(self) -> Response {
+        (self.status, [(CONTENT_TYPE, "application/json")], self.json).into_response()
     }
 }
 
@@ -122,6 +171,12 @@ impl Refusal {
             false => error_json(code, text),
         }
     }
+
+    fn answer(&self) -> Answer {
+        let status = StatusCode::from_u16(http_status(self.status.code() as i32));
+        let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        Answer { status, json: self.json().into() }
+    }
 }
 
 /// Answers a call over a WebSocket. Unlike over HTTP, each line is a message, and requests may
@@ -146,7 +201,7 @@ async fn serve_websocket_call(
         }
     };
     let write = async {
-        let lines = once(invoke(grpc, call, head, ReceiverStream::new(chunks)));
+        let lines = once(invoke(grpc, call, head, requests(call, ReceiverStream::new(chunks))));
         let lines = lines.flat_map(|lines| match lines {
             Ok(lines) => lines.left_stream(),
             Err(refusal) => iter([refusal.json()]).right_stream(),
@@ -181,15 +236,15 @@ fn header_values(
     values.flat_map(move |value| value.split(separator)).map(str::trim)
 }
 
-/// Calls a gRPC method with the JSON requests in `chunks`. Returns the lines of the response, or an
-/// error if the call fails before the first one.
+/// Calls a gRPC method with requests in JSON. Returns the lines of the response, or an error if
+/// the call fails before the first one.
 async fn invoke(
     grpc: Router,
     call: &'static Call,
     head: tonic::Request<()>,
-    chunks: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
+    requests: impl Stream<Item = Result<Vec<u8>, Status>> + Send + 'static,
 ) -> Result<impl Stream<Item = String> + Send, Refusal> {
-    let request = head.map(|()| requests(call, chunks));
+    let request = head.map(|()| requests);
     let path = PathAndQuery::from_static(call.method);
     let mut services = Grpc::new(grpc).max_decoding_message_size(usize::MAX);
     let encode_error = Arc::<OnceLock<Status>>::default();
@@ -265,9 +320,7 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
 }
 
 fn refuse(refusal: &Refusal) -> Response {
-    let code = StatusCode::from_u16(http_status(refusal.status.code() as i32));
-    let code = code.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    (code, [(CONTENT_TYPE, "application/json")], refusal.json()).into_response()
+    refusal.answer().into_response()
 }
 
 /// Translates between the caller's JSON and the service's protobuf.

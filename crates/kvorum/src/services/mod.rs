@@ -25,6 +25,7 @@ mod lock;
 mod members;
 pub(crate) mod port;
 pub(crate) mod relay;
+mod repeats;
 pub(crate) mod site;
 mod slow_calls;
 mod snapshot;

@@ -6,9 +6,10 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 
+use crate::common::ctl::ctl;
 use crate::common::etcd::{Etcd, find_binary};
-use crate::common::server;
-use crate::common::{Hub, Socket, WAIT};
+use crate::common::wait::wait_until;
+use crate::common::{Hub, Socket, WAIT, server, tab};
 
 /// An answer that is read line by line.
 struct Answer {
@@ -425,6 +426,66 @@ async fn a_hub_has_the_gateway_and_refuses_other_sites() {
 
     let head = "POST /v3/kv/put HTTP/1.1\r\nOrigin: http://evil.example";
     assert_eq!(request(&hub.address(), head, r#"{"key":"Zm9v"}"#).await.status, 403);
+}
+
+const PUT_WITH_ID: &str = r#"{"kvorum_request":"1,2,3","key":"Zm9v"}"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_copy_of_a_write_gets_the_first_answer() {
+    let (server, hub) = (server::start_one().await, Hub::start().await);
+    tab::start(&hub).await;
+    for address in [server.address(), hub.address()] {
+        // A put without an id is no copy of another one.
+        let plain = async || call(&address, "/v3/kv/put", r#"{"key":"Zm9v"}"#).await;
+        let is_served = async || plain().await.0 == 200;
+        wait_until(is_served, || format!("{address} takes no put")).await;
+        assert_ne!(plain().await, plain().await);
+
+        let txn = r#"{"kvorum_request":"1,2,3","success":[{"request_put":{"key":"Zm9v"}}]}"#;
+        for (path, body) in [("put", PUT_WITH_ID), ("txn", txn), ("deleterange", PUT_WITH_ID)] {
+            let path = format!("/v3/kv/{path}");
+            let first = call(&address, &path, body).await;
+            assert_eq!(first.0, 200, "{first:?}");
+            plain().await;
+            assert_eq!(call(&address, &path, body).await, first);
+        }
+        let (_, read) = call(&address, "/v3/kv/range", r#"{"key":"Zm9v"}"#).await;
+        assert_eq!(read["kvs"][0]["version"], "1", "{read}");
+    }
+}
+
+#[tokio::test]
+async fn the_copy_of_a_write_with_a_large_answer_has_an_unknown_outcome() {
+    let server = server::start_one().await;
+    server.kv().put(server::put("foo", &"v".repeat(20_000))).await.expect("put");
+    let put = r#"{"kvorum_request":"1","key":"Zm9v","prev_kv":true}"#;
+    assert_eq!(call(&server.address(), "/v3/kv/put", put).await.0, 200);
+    let (status, error) = call(&server.address(), "/v3/kv/put", put).await;
+    assert_eq!((status, &error["code"]), (503, &json!(14)), "{error}");
+    let read = server.kv().range(server::get("foo")).await.expect("range").into_inner();
+    assert_eq!(read.kvs[0].version, 2);
+}
+
+#[tokio::test]
+async fn another_caller_does_not_get_the_answer_to_a_write() {
+    let server = server::start_one().await;
+    let address = server.address();
+    ctl(&server, &["user", "add", "root:secret"]);
+    ctl(&server, &["user", "grant-role", "root", "root"]);
+    ctl(&server, &["auth", "enable"]);
+    let login = r#"{"name":"root","password":"secret"}"#;
+    let (_, login) = call(&address, "/v3/auth/authenticate", login).await;
+    let token = login["token"].as_str().expect("a token");
+    for (headers, status) in [
+        (format!("Authorization: {token}"), 200),
+        ("Accept: */*".into(), 400),
+        ("Authorization: another".into(), 401),
+        (format!("Authorization: {token}\r\nGrpc-Metadata-Token: another"), 401),
+        (format!("Authorization: {token}\r\nKvorum-Cluster: another"), 404),
+    ] {
+        let head = format!("POST /v3/kv/put HTTP/1.1\r\n{headers}");
+        assert_eq!(request(&address, &head, PUT_WITH_ID).await.status, status, "{headers}");
+    }
 }
 
 #[tokio::test]

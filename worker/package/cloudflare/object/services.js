@@ -4,6 +4,7 @@
 import { RESERVE_SESSION, WATCHES_PER_SESSION } from '../../generated/constants.js';
 import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
 import { withClientUrl } from '../../http/members.js';
+import { Repeats } from '../../http/repeats.js';
 import {
   MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken, protocolToken,
 } from '../../http/routes.js';
@@ -29,6 +30,7 @@ export class Services {
   #host;
   #snapshot;
   #backups = new Backups();
+  #repeats = new Repeats();
   #last = CALLS;
   #held = 0; // bytes of the requests that are being read or answered
   #calls = new Map(); // who waits for an answer, by its number
@@ -97,7 +99,9 @@ export class Services {
   }
 
   async #answer(pathname, body, request, signal) {
-    const { code, text } = await this.ask(pathname, body, tokenOf(request), signal);
+    const token = tokenOf(request);
+    const ask = () => this.ask(pathname, body, token, signal);
+    const { code, text } = await this.#repeats.once({ path: pathname, body, token, signal }, ask);
     if (code !== 0) return errorResponse({ code, text });
     const answer = STREAMS.test(pathname) ? line({ code, text }) : withOwnUrl(text, request);
     return new Response(answer, { headers: JSON_TYPE });

@@ -3,37 +3,13 @@
 // or lose a value, a receipt also outlasts a restart.
 
 import { INCREMENT } from '../../client/counter.js';
-import { Code } from '../../client/error.js';
+import { KeptAnswers } from '../../http/repeats.js';
 import { parseRequest } from './calls.js';
 
 /** @typedef {import('./calls.js').Answer} Answer */
 
-const KEPT_MS = 60_000;
-/** The characters that all stores of an isolate keep together, and those of one answer. */
-const [TOTAL_SIZE, ANSWER_SIZE] = [4_000_000, 16_000];
-/** What an entry counts beside its texts. */
-const ENTRY_SIZE = 100;
-const TOO_LARGE = {
-  code: Code.Unavailable,
-  text: 'kvorum: this request was made already, and its answer was lost',
-};
-
-/** @type {Map<string, { answer: Answer, size: number, at: number }>} The oldest first. */
-const kept = new Map();
-let keptSize = 0;
-
-/** @param {string} name @param {Answer} given */
-function keep(name, given) {
-  const answer = given.text.length > ANSWER_SIZE ? TOO_LARGE : given;
-  const entry = { answer, size: name.length + answer.text.length + ENTRY_SIZE, at: Date.now() };
-  keptSize += entry.size - (kept.get(name)?.size ?? 0);
-  kept.set(name, entry);
-  for (const [other, { size, at }] of kept) {
-    if (keptSize <= TOTAL_SIZE && entry.at - at < KEPT_MS) break;
-    kept.delete(other);
-    keptSize -= size;
-  }
-}
+/** All stores of an isolate share the limits of these answers. */
+const kept = new KeptAnswers();
 
 /** Whether a request is that of `increment` or `take`. @param {string} body */
 function needsReceipt(body) {
@@ -65,7 +41,7 @@ export class Answered {
   async once(caller, id, request, call) {
     const { store, access, prefix, readPrefix, user } = caller;
     const name = JSON.stringify([id, store, access, prefix, readPrefix, user]);
-    const known = kept.get(name)?.answer ?? this.#pending.get(name);
+    const known = kept.get(name) ?? this.#pending.get(name);
     if (known) return known;
     const answer =
       needsReceipt(request) && this.#receipts.hasSpareRows
@@ -76,7 +52,7 @@ export class Answered {
       const given = await answer;
       // The kept answers outlast an object whose commit fails.
       await this.#storage.sync();
-      keep(name, given);
+      kept.keep(name, given);
       return given;
     } finally {
       this.#pending.delete(name);
