@@ -105,6 +105,10 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = ordersPuts)]
     pub(crate) fn orders_puts(this: &Options) -> Option<bool>;
 
+    /// See [`node::Node::wait_through_outages`]. By default false.
+    #[wasm_bindgen(method, getter)]
+    pub(crate) fn interactive(this: &Options) -> Option<bool>;
+
     /// Whether the member sleeps: see [`node::Node::sleeping`]. By default false.
     #[wasm_bindgen(method, getter)]
     fn sleeps(this: &Options) -> Option<bool>;

@@ -105,6 +105,9 @@ impl Member {
         if options.orders_puts() == Some(true) {
             node.order_puts();
         }
+        if options.interactive() == Some(true) {
+            node.wait_through_outages();
+        }
         if options.is_branch() == Some(true) {
             node.freeze_leases();
         }

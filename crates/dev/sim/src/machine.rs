@@ -11,6 +11,7 @@ use crate::cluster::{Cluster, Links, Settings};
 use crate::direct::{FORMING_REDIAL_MS, Wires};
 use crate::disk::{Disk, DiskDirectory, Image};
 use crate::durable::Durable;
+use crate::hosts::Host;
 
 /// The interval at which a full or stuck disk is retried, in milliseconds.
 const FULL_DISK_RETRY_MS: u64 = 50;
@@ -30,6 +31,7 @@ pub(crate) enum SyncMode {
 pub(crate) struct Machine {
     /// The member's name.
     pub(crate) member: String,
+    pub(crate) host: Host,
     pub(crate) cluster: String,
     pub(crate) token: String,
     pub(crate) cluster_key: Option<u128>,
@@ -94,6 +96,8 @@ pub(crate) struct Running {
     pub(crate) syncing: Option<(u64, Vec<Batch>)>,
     /// The id of the connection to the hub, which is also the node's link id.
     pub(crate) conn: Option<u64>,
+    /// The time at which a server has last asked for a flush, or has found a store's file.
+    pub(crate) flushed_at: Option<u64>,
 }
 
 impl Machine {
@@ -106,6 +110,7 @@ impl Machine {
     ) -> Self {
         Self {
             member: member.into(),
+            host: Host::default(),
             cluster: cluster.into(),
             token: token.into(),
             cluster_key: None,
@@ -230,6 +235,7 @@ impl Cluster {
         let mut node = node.map_err(|e| e.to_string())?;
         node.set_date(now, self.agenda.now);
         node.resume_upkeep(store_worker.copied().is_some(), 0);
+        machine.host.prepare(&mut node);
         if self.settings.orders_puts {
             node.order_puts();
         }
@@ -253,6 +259,7 @@ impl Cluster {
             is_space_check_scheduled: false,
             syncing: None,
             conn: None,
+            flushed_at: None,
         });
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
         self.touched.insert(name.into());
@@ -493,10 +500,14 @@ impl Cluster {
     }
 
     pub(crate) fn ended(&mut self, name: &str, process_id: u64) {
-        if self.machines.get_mut(name).is_some_and(|machine| machine.process(process_id).is_some())
-        {
-            self.stop(name);
+        let Some(machine) = self.machines.get_mut(name) else { return };
+        if machine.process(process_id).is_none() {
+            return;
         }
+        if machine.host.is_server() && machine.flush_after_leaving() == Some(true) {
+            *self.trace.jobs.entry("flushes completed after leaving").or_default() += 1;
+        }
+        self.stop(name);
     }
 
     /// Passes an input to the node on a machine. Returns false if it does not run.
@@ -513,6 +524,9 @@ impl Cluster {
         }
         let is_frame = matches!(input, Input::Frame { .. });
         running.node.handle(now, input);
+        if machine.host.is_server() {
+            running.flush_if_due(now);
+        }
         if !(is_frame && self.is_in_burst(name)) {
             self.drain(name);
         }
@@ -527,7 +541,10 @@ impl Cluster {
         loop {
             let machine = self.machines.get_mut(name).filter(|machine| !machine.ending);
             let running = machine.and_then(|machine| machine.running.as_mut());
-            let Some(output) = running.and_then(|running| running.node.poll()) else { return };
+            let Some(running) = running else { return };
+            let output = running.node.poll();
+            drop(running.node.take_expiries());
+            let Some(output) = output else { return };
             self.trace.output(self.agenda.now, name, &output);
             self.handle_output(name, output);
         }

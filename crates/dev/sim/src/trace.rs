@@ -300,10 +300,18 @@ impl Trace {
                     });
                 }
             }
-            PeerBody::Forward { term, commands } => self.line(now, machine, Kind::Forward, |_| {
-                let commands = commands.iter().map(|command| testing::show_command(command));
-                format!("-> {to} forward t{term} [{}]", commands.collect::<Vec<_>>().join(", "))
+            PeerBody::Forward { term, commands, .. } => {
+                self.line(now, machine, Kind::Forward, |_| {
+                    let commands = commands.iter().map(|command| testing::show_command(command));
+                    format!("-> {to} forward t{term} [{}]", commands.collect::<Vec<_>>().join(", "))
+                });
+            }
+            PeerBody::AskForward { sequence, .. } => self.line(now, machine, Kind::Forward, |_| {
+                format!("-> {to} asks for write {sequence}")
             }),
+            PeerBody::ForwardLost { .. } => {
+                self.line(now, machine, Kind::Forward, |_| format!("-> {to} lacks a write"));
+            }
             PeerBody::NoSpace { sequence, .. } => self.line(now, machine, Kind::Forward, |_| {
                 format!("-> {to} has no room for write {sequence}")
             }),
@@ -402,6 +410,8 @@ impl Trace {
             Ok(PeerBody::Admitted { .. }) => vec!["admitted".into()],
             Ok(PeerBody::Refused { .. }) => vec!["refused".into()],
             Ok(PeerBody::Forward { .. }) => vec!["forward".into()],
+            Ok(PeerBody::AskForward { .. }) => vec!["ask-forward".into()],
+            Ok(PeerBody::ForwardLost { .. }) => vec!["forward-lost".into()],
             Ok(PeerBody::NoSpace { .. }) => vec!["no-room".into()],
             Ok(PeerBody::Declined { .. }) => vec!["declined".into()],
             Ok(PeerBody::FreeSpace { .. } | PeerBody::Deletable { .. }) => vec!["room".into()],

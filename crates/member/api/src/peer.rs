@@ -103,7 +103,26 @@ borrowed_one_of! {
                 term: u64 = 1,
                 /// The encoded commands.
                 commands: Vec<&'a [u8]> = 2,
+                /// Set by a guest, which may send a command again: the sequence number of its
+                /// oldest unanswered write. The leader ignores all writes below it from now on.
+                oldest: Option<u64> = 3,
             } = 5,
+            /// A guest asks the leader whether it has a forwarded write in its queue or its log.
+            AskForward {
+                /// The term in which the write was forwarded.
+                term: u64 = 1,
+                /// The sequence number of the write.
+                sequence: u64 = 2,
+                /// The time on the sender's clock.
+                asked_ms: u64 = 3,
+            } = 38,
+            /// The answer to an `AskForward` whose write the leader lacks or has refused.
+            ForwardLost {
+                /// The term of the question.
+                term: u64 = 1,
+                /// The time of the question.
+                asked_ms: u64 = 2,
+            } = 39,
             /// Offers a snapshot of the store, whose pieces the receiver can request.
             Offer {
                 /// The id of the offer: the leader's term, since a term has only one leader.
@@ -402,6 +421,10 @@ pub struct Hello {
     /// Always set. No other field tells release 0.5.0 from the earlier ones, which are refused.
     #[prost(bool, tag = "23")]
     pub knows_quiet: bool,
+    /// Whether the sender, as a leader, answers [`PeerBody::AskForward`] and drops the copies of
+    /// writes. Release 0.5.0 does neither.
+    #[prost(bool, tag = "24")]
+    pub drops_copies: bool,
 }
 
 /// The response to a challenge. It proves that the hello is not a replay, and that the sender's
@@ -442,7 +465,7 @@ mod tests {
     fn bodies_round_trip() {
         let bodies = [
             PeerBody::Raft(vec![b"one", b"", b"three"]),
-            PeerBody::Forward { term: 3, commands: vec![b"a", b"b"] },
+            PeerBody::Forward { term: 3, commands: vec![b"a", b"b"], oldest: Some(1) },
             PeerBody::Ask { id: 1, from: (-7, 9), anew: true, offset: None },
             PeerBody::Ask { id: 1, from: (2, 0), anew: false, offset: Some(0) },
             PeerBody::Slice { id: 1, from: (2, 0), number: 3, offset: 4, length: 9, bytes: b"b" },

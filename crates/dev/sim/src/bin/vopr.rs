@@ -10,6 +10,7 @@
 //!  vopr slow-lines …              likewise, with a slow line: see `sim::slow_lines`
 //!  vopr upkeep …                  likewise, with a store that fills up: see `sim::upkeep`
 //!  vopr class …                   likewise, with guests that rest: see `sim::class`
+//!  vopr guest-writes …            likewise, with guests on bad lines: see `sim::guest_writes`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
 //!              [by WORDS]         … by a failure that has these words, and not by any violation
@@ -61,6 +62,9 @@ const UPKEEP_MUTANT: &str = "upkeep:";
 /// The beginning of the names of the mutants that only a class of guests brings to light.
 const CLASS_MUTANT: &str = "class:";
 
+/// The beginning of the names of the mutants that only the writes of guests bring to light.
+const GUEST_WRITES_MUTANT: &str = "guest-writes:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
@@ -71,6 +75,7 @@ enum Simulator {
     SlowLines,
     Upkeep,
     Class,
+    GuestWrites,
 }
 
 impl Simulator {
@@ -81,6 +86,7 @@ impl Simulator {
             Self::SlowLines => sim::slow_lines::simulate(seed, show),
             Self::Upkeep => sim::upkeep::simulate(seed, show),
             Self::Class => sim::class::simulate(seed, show),
+            Self::GuestWrites => sim::guest_writes::simulate(seed, show),
             Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
@@ -96,6 +102,7 @@ fn main() -> ExitCode {
         ["slow-lines", rest @ ..] => (Simulator::SlowLines, rest),
         ["upkeep", rest @ ..] => (Simulator::Upkeep, rest),
         ["class", rest @ ..] => (Simulator::Class, rest),
+        ["guest-writes", rest @ ..] => (Simulator::GuestWrites, rest),
         all => (Simulator::Faults(None), all),
     };
     let (arg_strs, first) = match arg_strs {
@@ -124,6 +131,7 @@ fn main() -> ExitCode {
                 name if name.starts_with(SLOW_LINES_MUTANT) => Simulator::SlowLines,
                 name if name.starts_with(UPKEEP_MUTANT) => Simulator::Upkeep,
                 name if name.starts_with(CLASS_MUTANT) => Simulator::Class,
+                name if name.starts_with(GUEST_WRITES_MUTANT) => Simulator::GuestWrites,
                 _ => simulator,
             };
             let by = by.last().copied();
@@ -135,9 +143,9 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator|impostors|slow-lines|upkeep|class] one SEED [of NAME] | minutes N from \
-             SEED | runs N from SEED | mutants [WORD] | notice NAME within N [by WORDS] [first \
-             SEED]"
+            "vopr [operator|impostors|slow-lines|upkeep|class|guest-writes] one SEED [of NAME] | \
+             minutes N from SEED | runs N from SEED | mutants [WORD] | notice NAME within N [by \
+             WORDS] [first SEED]"
         );
         ExitCode::FAILURE
     })
@@ -155,6 +163,9 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         Simulator::SlowLines => (simulator.simulate(seed, &KINDS), " --slow-lines"),
         Simulator::Upkeep => (simulator.simulate(seed, &[Kind::Job, Kind::Role]), " --upkeep"),
         Simulator::Class => (simulator.simulate(seed, &KINDS), " --class"),
+        Simulator::GuestWrites => {
+            (simulator.simulate(seed, &[Kind::Forward, Kind::Reply, Kind::Role]), " --guest-writes")
+        }
     };
     let lines = std::env::var("KVORUM_TRACE_LINES").ok().and_then(|lines| lines.parse().ok());
     let lines = lines.unwrap_or(TAIL_LINES).min(outcome.trace.len());

@@ -40,6 +40,7 @@ use api::Message;
 use api::session::{Request, Response};
 
 use super::{Check, ensure};
+use crate::hosts::OFFLINE;
 use crate::model::strip_headers;
 use crate::truth::{Committed, CommittedLog, is_unique};
 
@@ -195,16 +196,17 @@ impl History {
 
 /// Whether the error guarantees that the write has not happened and never will.
 fn is_definite(error: &Error) -> bool {
-    !matches!(
-        error,
-        Error::Timeout
-            | Error::TimeoutLeaderFail
-            | Error::TimeoutConnectionLost
-            | Error::Stopped
-            | Error::Canceled
-            | Error::Unavailable(_)
-            | Error::Damaged(_)
-    )
+    matches!(error, Error::Unavailable(text) if text == OFFLINE)
+        || !matches!(
+            error,
+            Error::Timeout
+                | Error::TimeoutLeaderFail
+                | Error::TimeoutConnectionLost
+                | Error::Stopped
+                | Error::Canceled
+                | Error::Unavailable(_)
+                | Error::Damaged(_)
+        )
 }
 
 fn check_write(

@@ -99,7 +99,7 @@ impl Run {
         self.send_large(SLOW);
         self.cluster.run_until(self.cluster.now() + STAGE_MS);
         self.cluster.unlink(SLOW);
-        self.wait(STAGE_MS, "a stalled put has not timed out", |it| it.replies.len() == 3)
+        self.wait(node::REPEAT_MS, "a stalled put has not timed out", |it| it.replies.len() == 3)
     }
 
     fn put_at_console(&mut self) -> Result<(), String> {

@@ -57,6 +57,8 @@ pub struct Plan {
     pub compares_first: bool,
     /// Whether clients have many watches of ranges, which begin and resume together.
     pub many_watches: bool,
+    /// Whether the initial members are servers and tabs in turn, whose hosts make further calls.
+    pub has_real_hosts: bool,
     /// The factor for all timeouts. It is above 1 if links or disks are slow during the whole run.
     pub timeout_factor: u64,
     /// How the operator changes the members during the faults, if at all.
@@ -151,6 +153,7 @@ impl Plan {
             disarm_race: Random::new(seed ^ 0xa1a).in_1000(250),
             compares_first: Random::new(seed ^ 0xc0de).in_1000(100),
             many_watches: Random::new(seed ^ 0x3a7c4).in_1000(200),
+            has_real_hosts: Random::new(seed ^ 0x4057).in_1000(300),
             timeout_factor: 1,
             churn: None,
             has_lasting_faults: seed % 10 == 9,

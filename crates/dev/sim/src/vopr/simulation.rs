@@ -16,6 +16,7 @@ use super::{Failure, Outcome, Stats};
 use crate::cluster::{Cluster, Links, Settings};
 use crate::disk::Image;
 use crate::host_fault::HostFault;
+use crate::hosts::Host;
 use crate::invariants::strict_serializability::History;
 use crate::invariants::watch_reliable::{Watch, Watches};
 use crate::invariants::{Check, Invariants};
@@ -126,8 +127,9 @@ impl Simulation {
             ..Settings::default()
         };
         let mut cluster = Cluster::new(settings);
-        for name in &members {
+        for (name, host) in members.iter().zip([Host::Server, Host::Tab].into_iter().cycle()) {
             cluster.add(name, name, NAME, "token", &members);
+            cluster.set_host(name, if plan.has_real_hosts { host } else { Host::Bare });
             cluster.slow_turns(name, plan.turn_ms);
             let strict = plan.churn.is_none_or(|churn| churn.is_strict);
             cluster.with_machine(name, |it| it.compares_before_serving = plan.compares_first);

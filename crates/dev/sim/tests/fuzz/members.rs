@@ -280,7 +280,8 @@ impl<'a> Forger<'a> {
                 let commands: Vec<_> = (0..2).map(|_| self.command()).collect();
                 let term = self.near(self.view().term);
                 let commands = commands.iter().map(Vec::as_slice).collect();
-                (PeerBody::Forward { term, commands }).encode()
+                let oldest = (kind >= 128).then_some(u64::from(kind % 3));
+                (PeerBody::Forward { term, commands, oldest }).encode()
             }
             24 if kind >= 128 => (PeerBody::LeaderRequests { calls: vec![rows, summary] }).encode(),
             25 if kind >= 128 => (PeerBody::Answered { answer: rows }).encode(),

@@ -206,7 +206,7 @@ fn messages_between_members_keep_their_encoding() {
         ("Compare", PeerBody::Compare { applied: 1 }),
         ("Compared", PeerBody::Compared { index: 1, fingerprint, wants_answer: true }),
         ("Raft", PeerBody::Raft(vec![bytes, bytes])),
-        ("Forward", PeerBody::Forward { term: 1, commands: vec![bytes] }),
+        ("Forward", PeerBody::Forward { term: 1, commands: vec![bytes], oldest: None }),
         ("NoRoom", PeerBody::NoSpace { term: 1, nonce: 2, sequence: 3 }),
         (
             "Declined",
@@ -222,6 +222,13 @@ fn messages_between_members_keep_their_encoding() {
         ("Lag", PeerBody::Lag { index: 1, bytes: 2 }),
         ("Hello that knows quiet", PeerBody::Hello(Hello { knows_quiet: true, ..<_>::default() })),
         ("Wake", PeerBody::Wake { term: 1 }),
+        (
+            "Hello that drops copies",
+            PeerBody::Hello(Hello { drops_copies: true, ..<_>::default() }),
+        ),
+        ("Forward of a guest", PeerBody::Forward { term: 1, commands: vec![], oldest: Some(2) }),
+        ("AskForward", PeerBody::AskForward { term: 1, sequence: 2, asked_ms: 3 }),
+        ("ForwardLost", PeerBody::ForwardLost { term: 1, asked_ms: 2 }),
         ("Deletable", PeerBody::Deletable { keys: 1 }),
         ("Questions", PeerBody::LeaderRequests { calls: vec![bytes] }),
         ("Answered", PeerBody::Answered { answer: bytes }),

@@ -218,13 +218,16 @@ impl Admission {
     }
 
     /// Queues a forwarded write until it is proposed, or drops it if too many wait already.
-    pub(crate) fn queue(&mut self, forwarded: Forwarded) {
+    /// Returns whether it is queued.
+    pub(crate) fn queue(&mut self, forwarded: Forwarded) -> bool {
         let bytes = self.forwarded_bytes + forwarded.command.len();
         let queue = &mut self.forwarded[usize::from(forwarded.needs_space)];
-        if queue.len() < MAX_FORWARDED && bytes <= self.limits.forwarded_bytes() {
+        let fits = queue.len() < MAX_FORWARDED && bytes <= self.limits.forwarded_bytes();
+        if fits {
             self.forwarded_bytes = bytes;
             queue.push_back(forwarded);
         }
+        fits
     }
 
     /// The oldest forwarded write. `needs_space` chooses the queue.

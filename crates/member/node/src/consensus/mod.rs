@@ -16,6 +16,7 @@ pub(crate) mod command;
 pub(crate) mod committed;
 pub(crate) mod elections;
 pub(crate) mod guard;
+pub(crate) mod ledger;
 pub(crate) mod log;
 pub(crate) mod log_tail;
 pub(crate) mod proposals;

@@ -9,7 +9,8 @@
 //!                              ▼ deadline: outcome unknown, never sent again
 //!                     etcdserver: request timed out
 //! ```
-//! A write whose caller has gone is not proposed again: it could overwrite a newer one.
+//! A guest also [repeats](crate::running::repeats) a write within its term. A write whose caller
+//! has gone is not sent again: it could overwrite a newer one.
 //!
 //! A write that is proposed again may come after a later one. A member that
 //! [orders puts](crate::Node::order_puts) prevents that for the puts of one key.
@@ -41,6 +42,10 @@ pub(crate) struct Proposal {
     changes_members: bool,
     /// The term of the leader to which the write was sent; `None` while it has to be sent.
     sent_in: Option<u64>,
+    /// The time at which the write was last sent.
+    sent_at: Time,
+    /// For a write that a guest may repeat: the time up to which its deadline may be extended.
+    repeats_until: Option<Time>,
     /// Whether the write counts in `recent_bytes`.
     recent: bool,
     /// Whether its caller has gone.
@@ -50,6 +55,10 @@ pub(crate) struct Proposal {
 }
 
 impl Proposal {
+    fn is_repeatable_in(&self, term: u64) -> bool {
+        self.repeats_until.is_some() && self.sent_in == Some(term)
+    }
+
     /// Stops counting this write among the recent ones.
     fn uncount(&mut self, recent_bytes: &mut usize) {
         if std::mem::take(&mut self.recent) {
@@ -79,6 +88,11 @@ pub(crate) struct Proposals {
     /// Whether a forwarded write is next when this member, as the leader, alternates between
     /// forwarded writes and its own.
     pub(crate) peers_turn: bool,
+    /// Whether the last leader that was in reach drops the copies of writes.
+    pub(crate) may_repeat: bool,
+    /// The earliest time of the next question for a write. Set from the first write on that this
+    /// member may repeat.
+    ask_at: Option<Time>,
 }
 
 impl Proposals {
@@ -138,6 +152,8 @@ impl Proposals {
             needs_space,
             changes_members,
             sent_in: None,
+            sent_at: Time::default(),
+            repeats_until: None,
             recent: false,
             is_abandoned: false,
             ordered_key: None,
@@ -153,6 +169,65 @@ impl Proposals {
             put.ordered_key = Some(key);
             self.ordered.insert((key, self.last_sequence));
         }
+    }
+
+    /// Lets the write that was just added be repeated until this time. A change of members is
+    /// not: the leader drops it without an answer if it has to wait too long.
+    pub(crate) fn repeat_last_until(&mut self, until: Time) {
+        if let Some(write) = self.waiting.get_mut(&self.last_sequence) {
+            write.repeats_until = (!write.changes_members).then_some(until);
+            self.ask_at.get_or_insert_default();
+        }
+    }
+
+    /// The number of the oldest unanswered write, if this member repeats writes.
+    pub(crate) fn oldest(&self) -> Option<u64> {
+        self.ask_at.and(self.waiting.keys().next().copied())
+    }
+
+    /// Moves the deadlines of the writes that may be repeated. Without a leader in reach, an unsent
+    /// one keeps its deadline, unless it waits through outages.
+    pub(crate) fn extend_deadlines(&mut self, deadline: Time, has_leader: bool) {
+        for write in self.waiting.values_mut() {
+            if let Some(until) = write.repeats_until
+                && (has_leader || write.sent_in.is_some() || until == Time::NEVER)
+            {
+                write.deadline = write.deadline.max(deadline.min(until));
+            }
+        }
+    }
+
+    /// The write for which to ask the leader of `term` now: the oldest that may be repeated, once
+    /// `pause_ms` have passed since it was sent, and since the last question.
+    pub(crate) fn next_question(&mut self, term: u64, now: Time, pause_ms: u64) -> Option<u64> {
+        self.ask_at.filter(|at| *at <= now)?;
+        let (&sequence, write) = self.waiting.iter().find(|(_, it)| it.is_repeatable_in(term))?;
+        (write.sent_at + pause_ms <= now).then(|| {
+            self.ask_at = Some(now + pause_ms);
+            sequence
+        })
+    }
+
+    /// Returns copies of the oldest writes that were sent in `term` before `asked_at`, until they
+    /// have `max_bytes`. The writes still count as sent in that term, so no other leader gets them
+    /// before they are certainly lost.
+    pub(crate) fn repeat(
+        &mut self,
+        term: u64,
+        asked_at: Time,
+        now: Time,
+        max_bytes: usize,
+    ) -> Vec<Vec<u8>> {
+        let mut copies = Vec::new();
+        let mut bytes = 0;
+        for write in self.waiting.values_mut() {
+            if write.is_repeatable_in(term) && write.sent_at < asked_at && bytes < max_bytes {
+                write.sent_at = now;
+                bytes += write.command.len();
+                copies.push(write.command.clone());
+            }
+        }
+        copies
     }
 
     /// Returns a new request id.
@@ -201,6 +276,7 @@ impl Proposals {
     pub(crate) fn sent(&mut self, sequence: u64, term: u64, now: Time) {
         let Some(proposal) = self.waiting.get_mut(&sequence) else { return };
         proposal.sent_in = Some(term);
+        proposal.sent_at = now;
         if proposal.needs_space && !std::mem::replace(&mut proposal.recent, true) {
             self.recent.push_back((now, sequence));
             self.recent_bytes += proposal.command.len();
@@ -246,6 +322,7 @@ impl Proposals {
         let mut unsent = Vec::new();
         for (&sequence, proposal) in self.waiting.iter_mut().filter(|(_, p)| is_gone(p.caller)) {
             proposal.is_abandoned = true;
+            proposal.repeats_until = None;
             unsent.extend((proposal.sent_in.is_none() && !sends_once).then_some(sequence));
         }
         for sequence in unsent {
@@ -280,9 +357,12 @@ impl Proposals {
     /// Removes the writes that were sent, and returns their callers. A snapshot has replaced
     /// entries, perhaps also those of these writes, so their outcome is unknown.
     pub(crate) fn take_sent_callers(&mut self) -> Vec<Caller> {
-        let sent = self.waiting.iter().filter(|(_, proposal)| proposal.sent_in.is_some());
-        let sent: Vec<u64> = sent.map(|(&sequence, _)| sequence).collect();
-        sent.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
+        self.take_callers(&|write| write.sent_in.is_some())
+    }
+
+    /// Removes a guest's writes that are not sent or certainly lost, and returns their callers.
+    pub(crate) fn take_unsent_callers(&mut self) -> Vec<Caller> {
+        self.take_callers(&|write| write.repeats_until.is_some() && write.sent_in.is_none())
     }
 
     /// Drops the writes whose deadline has passed. Returns their callers.
@@ -290,8 +370,12 @@ impl Proposals {
         let (all, bytes) = (|| self.waiting.values(), |write: &Proposal| write.command.len());
         debug_assert_eq!(self.bytes, all().map(bytes).sum::<usize>());
         debug_assert_eq!(self.recent_bytes, all().filter(|it| it.recent).map(bytes).sum::<usize>());
-        let expired = self.waiting.iter().filter(|(_, proposal)| proposal.deadline <= now);
-        let expired: Vec<u64> = expired.map(|(&sequence, _)| sequence).collect();
-        expired.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
+        self.take_callers(&|write| write.deadline <= now)
+    }
+
+    fn take_callers(&mut self, is_over: &dyn Fn(&Proposal) -> bool) -> Vec<Caller> {
+        let over = self.waiting.iter().filter(|(_, write)| is_over(write));
+        let over: Vec<u64> = over.map(|(&sequence, _)| sequence).collect();
+        over.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
     }
 }

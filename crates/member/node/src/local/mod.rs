@@ -55,6 +55,8 @@ pub(crate) struct Local {
     pub(crate) invitation_serial: u64,
     /// See [`Node::set_offline`](crate::Node::set_offline).
     pub(crate) offline: Option<String>,
+    /// See [`Node::wait_through_outages`](crate::Node::wait_through_outages).
+    pub(crate) waits_through_outages: bool,
     /// See [`Node::order_puts`](crate::Node::order_puts).
     pub(crate) orders_puts: bool,
     /// The requests of clients since the start, without those that observe the cluster.

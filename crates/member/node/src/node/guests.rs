@@ -36,9 +36,16 @@ impl Node {
     }
 
     /// While a reason is set, all requests that need the cluster fail with it at once. In a cluster
-    /// with users all do, because a login may have ended.
+    /// with users all do, because a login may have ended. So do a guest's unsent writes, once no
+    /// leader is in reach. A write that fails with the reason never applies.
     pub fn set_offline(&mut self, reason: Option<String>) {
         self.local.offline = reason;
+    }
+
+    /// Lets the writes of a guest wait for their outcome without a time limit, instead of for
+    /// [`REPEAT_MS`](crate::REPEAT_MS). With a leader of 0.5.0 they time out as usual.
+    pub fn wait_through_outages(&mut self) {
+        self.local.waits_through_outages = true;
     }
 
     /// Whether this member has an invitation, and has not been admitted.

@@ -190,6 +190,7 @@ impl Node {
             invitation_refusal: None,
             invitation_serial: 0,
             offline: None,
+            waits_through_outages: false,
             orders_puts: false,
             requests: 0,
             lease_counts: <_>::default(),

@@ -105,6 +105,8 @@ pub(crate) struct Peer {
     pub(crate) shown_name: String,
     /// Whether the peer has reported that it is a permanent member.
     pub(crate) is_permanent: bool,
+    /// See [`Hello::drops_copies`](api::frame::Hello::drops_copies).
+    pub(crate) drops_copies: bool,
     pub(crate) handshakes: LiteMap<Path, Handshake>,
     pub(crate) active: Option<ActivePeer>,
     /// The frame counters by boot. Old entries are removed, because a boot that is older than the
@@ -217,6 +219,8 @@ pub(crate) struct Peers {
     pub(crate) noise: Noise,
     /// Whether direct links are [ports](crate::Node::link_by_ports).
     pub(crate) has_ports: bool,
+    /// The flag in this member's hellos. Only the simulator clears it.
+    pub(crate) drops_copies: bool,
     /// The time at which a guest that no leader has greeted begins its next deferred handshake.
     pub(crate) next_greeting_at: Option<Time>,
 }
@@ -244,6 +248,7 @@ impl Peers {
             followed_at,
             noise,
             has_ports: false,
+            drops_copies: true,
             next_greeting_at: None,
         }
     }
@@ -338,9 +343,17 @@ impl Peers {
         Some((active.heard_at, active.heard_at.max(active.up_since?).max(self.followed_at)))
     }
 
+    pub(crate) fn get(&self, id: RaftId) -> Option<&Peer> {
+        self.by_name.get(self.names.get(&id)?).filter(|peer| peer.raft == Some(id))
+    }
+
+    /// The boot of a member whose frames are accepted.
+    pub(crate) fn boot_of(&self, id: RaftId) -> Option<Boot> {
+        Some(self.active(id)?.boot)
+    }
+
     fn active(&self, id: RaftId) -> Option<&ActivePeer> {
-        let peer = self.by_name.get(self.names.get(&id)?).filter(|peer| peer.raft == Some(id))?;
-        peer.active.as_ref()
+        self.get(id)?.active.as_ref()
     }
 
     /// The connected peers that belong to no cluster yet, each with the newest link to it.

@@ -21,6 +21,7 @@ mod quota;
 mod reads;
 mod ready;
 mod reconfigure;
+pub(crate) mod repeats;
 mod requests;
 mod schedule;
 mod snapshots;
@@ -49,6 +50,7 @@ use crate::consensus::admission::Admission;
 use crate::consensus::catch_up::CatchUp;
 use crate::consensus::committed::Committed;
 use crate::consensus::elections::Elections;
+use crate::consensus::ledger::Ledger;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::{RaftNode, RaftStart};
 use crate::local::Local;
@@ -85,6 +87,7 @@ pub(crate) struct Running {
     pub(crate) catch_up: CatchUp,
     pub(crate) claims: Claims,
     committed: Committed,
+    ledger: Ledger,
     leases: Leases,
     /// Not replicated: each member derives the tokens from the logins that it applies.
     tokens: Tokens,
@@ -143,6 +146,7 @@ impl Running {
             watches: Watches::new(watchers, at),
             catch_up: CatchUp::default(),
             claims: Claims::default(),
+            ledger: Ledger::default(),
             leases: Leases::default(),
             tokens,
             scheduler,
@@ -264,6 +268,7 @@ impl Running {
         }
         let (now, timing) = (local.now(), local.config.timing);
         self.waiting.proposals.forget_recent(now.minus(timing.election_ms));
+        self.tick_repeats(local, state);
         for caller in self.waiting.expire(now) {
             self.answer(local, state, caller, Err(Error::Timeout));
         }

@@ -40,13 +40,19 @@ impl Running {
                 // batch that is too large for the log.
                 self.run_raft(local, state);
             }
-            PeerBody::Forward { term, commands } => {
-                if self.proposer(local, state).queue_forwarded(from, term, &commands) {
+            PeerBody::Forward { term, commands, oldest } => {
+                if self.proposer(local, state).queue_forwarded(from, term, &commands, oldest) {
                     self.propose_waiting(local, state);
                     if let Err(reason) = self.step_raft(local, state) {
                         local.halt(reason);
                     }
                 }
+            }
+            PeerBody::AskForward { term, sequence, asked_ms } => {
+                self.proposer(local, state).handle_question(from, term, sequence, asked_ms);
+            }
+            PeerBody::ForwardLost { term, asked_ms } => {
+                self.proposer(local, state).handle_loss(from, term, asked_ms);
             }
             PeerBody::NoSpace { term, nonce, sequence } => {
                 self.proposer(local, state).handle_declined(

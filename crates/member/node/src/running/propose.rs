@@ -18,6 +18,7 @@ use crate::auth::AuthInfo;
 use crate::clients::waiting::Waiting;
 use crate::consensus::admission::{Admit, Forwarded};
 use crate::consensus::command::Command;
+use crate::consensus::ledger::{Fate, Ledger};
 use crate::consensus::proposals::Proposals;
 use crate::consensus::raft_node::RaftNode;
 use crate::consensus::request_id::RequestId;
@@ -38,6 +39,7 @@ pub(super) struct Proposer<'a> {
     pub(super) state: &'a Replicated,
     pub(super) raft: &'a mut RaftNode,
     pub(super) waiting: &'a mut Waiting,
+    pub(super) ledger: &'a mut Ledger,
     pub(super) space: &'a mut Space,
     pub(super) comparison: &'a Comparison,
 }
@@ -183,9 +185,9 @@ impl Proposer<'_> {
         if admits == Admit::Now {
             return self.raft.propose(command, needs_space).then_some(bytes);
         }
-        if let Ok(Command { id: RequestId { nonce, sequence, .. }, .. }) =
-            Command::decode(&*command)
-        {
+        if let Ok(Command { id, .. }) = Command::decode(&*command) {
+            let RequestId { nonce, sequence, .. } = id;
+            self.ledger.refuse(id);
             self.local.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
         }
         Some(0)
@@ -201,7 +203,7 @@ impl Proposer<'_> {
 
     /// Handles a write that the leader has declined, for lack of space or by the membership rules.
     /// The write is in no log, so it is safe to fail it: in this term it was sent to this leader
-    /// only, and a copy from an earlier term is lost.
+    /// only, which takes no copy of it, and a copy from an earlier term is lost.
     pub(super) fn handle_declined(
         &mut self,
         from: RaftId,
@@ -260,34 +262,60 @@ impl Proposer<'_> {
                 proposals.sent(sequence, term, self.local.now());
             }
         }
-        for commands in split_into_frames(&commands) {
-            self.local.send_to(RaftId(leader), &PeerBody::Forward { term, commands });
+        self.forward(RaftId(leader), term, &commands);
+    }
+
+    pub(super) fn forward(&mut self, leader: RaftId, term: u64, commands: &[Vec<u8>]) {
+        for commands in split_into_frames(commands) {
+            let oldest = self.waiting.proposals.oldest();
+            self.local.send_to(leader, &PeerBody::Forward { term, commands, oldest });
         }
     }
 
     /// Queues writes that a peer forwards to the leader of `term`. If this member does not lead in
     /// that term it drops them: the peer resends them when it applies an entry of a later term.
-    /// Returns whether it leads in that term.
-    pub(super) fn queue_forwarded(&mut self, from: RaftId, term: u64, commands: &[&[u8]]) -> bool {
+    /// With `oldest`, the peer may send copies. Returns whether this member leads in that term.
+    pub(super) fn queue_forwarded(
+        &mut self,
+        from: RaftId,
+        term: u64,
+        commands: &[&[u8]],
+        oldest: Option<u64>,
+    ) -> bool {
         if !self.raft.is_leader() || self.raft.term() != term {
             return false;
         }
         self.raft.begin_admission_turn();
+        let mut account = None;
+        if let Some(oldest) = oldest {
+            let boot = self.local.peers.boot_of(from);
+            account = boot.and_then(|it| self.ledger.open(term, from, it, &self.state.members));
+            let Some(account) = &mut account else { return true };
+            account.advance(oldest);
+        }
         for command in commands {
-            let Ok(Command { request, .. }) = Command::decode(*command) else { continue };
+            let Ok(Command { id, request, .. }) = Command::decode(*command) else { continue };
+            let RequestId { nonce, sequence, .. } = id;
+            let fate = account.as_ref().map_or(Fate::Missing, |account| account.fate(sequence));
+            if fate == Fate::Refused {
+                self.local.send_to(from, &PeerBody::NoSpace { term, sequence, nonce });
+            }
             // Check against the highest configurable limits, because the peer's limits may be above
             // this member's.
-            if request.is_change() && check::request(&request, &RequestLimits::MAX).is_ok() {
-                let needs_space = needs_space(&request);
-                let change_deadline =
-                    request.changes_members().then(|| self.local.request_deadline());
-                let command = command.to_vec();
-                self.raft.admission().queue(Forwarded {
-                    from,
-                    command,
-                    needs_space,
-                    change_deadline,
-                });
+            let is_valid =
+                request.is_change() && check::request(&request, &RequestLimits::MAX).is_ok();
+            if fate != Fate::Missing || !is_valid {
+                continue;
+            }
+            let forwarded = Forwarded {
+                from,
+                command: command.to_vec(),
+                needs_space: needs_space(&request),
+                change_deadline: request.changes_members().then(|| self.local.request_deadline()),
+            };
+            let is_queued = self.raft.admission().queue(forwarded);
+            if is_queued && let Some(account) = &mut account {
+                account.take(sequence);
             }
         }
         true

@@ -8,6 +8,7 @@ use api::maintenance::AlarmType;
 use api::session::Request;
 use api::{Code, Error, Result};
 
+use super::repeats::REPEAT_MS;
 use super::space::Disk;
 use super::{deletions, quota};
 use crate::auth::{AuthInfo, Hashing, PasswordRequest, token_prefix};
@@ -16,6 +17,7 @@ use crate::clients::waiting::{Until, Waiting};
 use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
+use crate::local::clock::Time;
 use crate::maintenance::space::alarm::Cause;
 use crate::maintenance::space::{FULL_DISK, Space};
 use crate::state::alarms::needs_space;
@@ -84,6 +86,12 @@ impl Writer<'_> {
         self.waiting.proposals.add_as(me, caller, write, takes_reserve, deadline)?;
         if let Some(key) = ordered_key {
             self.waiting.proposals.order_last_put(key);
+        }
+        let rules = self.state.rules(&self.local.identity);
+        if self.state.members.get(self.raft.id()).is_some_and(|me| rules.is_guest(me)) {
+            let waits = self.local.waits_through_outages;
+            let until = if waits { Time::NEVER } else { self.local.now() + REPEAT_MS };
+            self.waiting.proposals.repeat_last_until(until);
         }
         Ok(())
     }

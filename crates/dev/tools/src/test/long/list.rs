@@ -94,6 +94,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         round: Round::Simulator(&["class"]),
     },
     LongTest {
+        name: "guest-writes",
+        about: "simulated guests that write on bad lines",
+        unit: "runs",
+        covers: SIMULATED,
+        round: Round::Simulator(&["guest-writes"]),
+    },
+    LongTest {
         name: "upgrade",
         about: "clusters of the last release are upgraded one member at a time",
         unit: "tests",
