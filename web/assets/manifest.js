@@ -6,7 +6,9 @@ import { loadModule } from '../scripts/wasm.js';
 import { addViKeys } from './vi-keys.js';
 
 const PATH = '/etc/kubernetes/manifests/etcd.yaml';
-const API_SERVER = '/etc/kubernetes/manifests/kube-apiserver.yaml';
+const API_SERVER = '/kube-apiserver.yaml';
+
+/** @typedef {HTMLElement & { say(text: string, kind: string): void }} Terminal */
 
 /** Notes that etcd has started from the manifest that was saved last. @type {(() => void) | undefined} */
 let noteStart;
@@ -64,7 +66,7 @@ class Manifest extends HTMLElement {
       role: 'alert',
     });
     const { path } = this.dataset;
-    const terminal = /** @type {HTMLElement | null} */ (this.closest('kvorum-terminal'));
+    const terminal = /** @type {Terminal | null} */ (this.closest('kvorum-terminal'));
     // The editor of a terminal ends like vi, and gives the prompt back.
     const quit = () => {
       terminal?.focus();
@@ -78,22 +80,36 @@ class Manifest extends HTMLElement {
       const { manifest, noteStarted, saveApiServer, saveManifest } = await loadModule('terminal');
       text.value = manifest(path);
       text.scrollTop = text.scrollHeight;
+      let written = text.value;
+      /** Writes the file. Resolves to the reason why no pod starts from it, if there is one. */
+      const write = async () => {
+        await restoring;
+        written = text.value;
+        noteStart = undefined;
+        status.textContent = '';
+        try {
+          if (!path?.endsWith(API_SERVER)) restoring = restore(saveManifest(written), noteStarted);
+          else if (saveApiServer(written, path)) restartApiServer();
+        } catch (error) {
+          status.textContent = /** @type {Error} */ (error).message;
+        }
+        return status.textContent;
+      };
+      const writeAsVi = async (/** @type {boolean} */ quits) => {
+        const hasChanged = written !== text.value;
+        const reason = await write();
+        if (!quits) return;
+        if (reason && hasChanged) terminal?.say(`Note: ${reason}\n`, 'note');
+        quit();
+      };
       if (terminal) {
-        label.after(addViKeys(text, { save: () => save.click(), quit }));
+        const isWritten = () => written === text.value;
+        label.after(addViKeys(text, { write: writeAsVi, quit, isWritten }));
         save.scrollIntoView({ block: 'nearest' });
       }
       if (this.hasAttribute('autofocus')) text.focus();
       save.addEventListener('click', async () => {
-        await restoring;
-        status.textContent = '';
-        noteStart = undefined;
-        try {
-          if (path !== API_SERVER) restoring = restore(saveManifest(text.value), noteStarted);
-          else if (saveApiServer(text.value)) restartApiServer();
-          quit();
-        } catch (error) {
-          status.textContent = /** @type {Error} */ (error).message;
-        }
+        if (!(await write())) quit();
       });
     } catch {
       status.textContent = 'The editor could not be loaded. Reload the page.';

@@ -1,17 +1,16 @@
 // The few keys of vi that a manifest needs: i, Esc, :wq and :q!. Arrows and the mouse work as in
 // any field, and so does the keyboard of a phone, which sends no keys.
 
-const NORMAL = 'i types · arrows move · :wq saves · :q! discards';
+const NORMAL = 'i types · arrows move · :wq saves and quits · :q! discards';
 const INSERT = '-- INSERT -- Esc ends';
 
 /**
  * Gives a field the modes of vi, and returns its status line.
  * @param {HTMLTextAreaElement} field
- * @param {{ save: () => void, quit: () => void }} actions
+ * @param {{ write: (quits: boolean) => void, quit: () => void, isWritten: () => boolean }} actions
  */
-export function addViKeys(field, { save, quit }) {
+export function addViKeys(field, { write, quit, isWritten }) {
   const line = Object.assign(document.createElement('p'), { className: 'mono', role: 'status' });
-  const original = field.value;
   /** @type {'normal' | 'insert' | 'command' | 'unknown'} */
   let mode = 'normal';
   let command = '';
@@ -24,8 +23,8 @@ export function addViKeys(field, { save, quit }) {
 
   const run = () => {
     enter('normal', NORMAL);
-    if (/^:(wq?|x)!?$/.test(command)) save();
-    else if (command === ':q!' || (command === ':q' && field.value === original)) quit();
+    if (/^:(wq?|x)!?$/.test(command)) write(!/^:w!?$/.test(command));
+    else if (command === ':q!' || (command === ':q' && isWritten())) quit();
     else if (command === ':q') enter('normal', 'No write since last change (add ! to override)');
     else enter('normal', `${command} is not known here. ${NORMAL}`);
   };

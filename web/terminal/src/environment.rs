@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::files::HOME;
+use crate::files::{HOME, working_directory};
 use crate::line::Line;
 use crate::words::assignment;
 
@@ -37,7 +37,11 @@ impl Environment {
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<String> {
-        self.0.get(name).cloned().or_else(|| matches!(name, "HOME" | "PWD").then(|| HOME.into()))
+        self.0.get(name).cloned().or_else(|| match name {
+            "HOME" => Some(HOME.into()),
+            "PWD" => Some(working_directory()),
+            _ => None,
+        })
     }
 
     /// The variables of etcdctl for a command. Those that are assigned in its own line take

@@ -4,15 +4,19 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Context;
 
 use api::Bytes;
 
 /// The limit on the total size of stored files. A file beyond it is downloaded but not stored.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
-/// The working directory, and the home directory.
+/// The home directory, in which the terminal starts.
 pub(crate) const HOME: &str = "/root";
 /// The directories that every machine has, even without a file in them.
-const DIRECTORIES: [&str; 8] = ["", "/etc", "/home", "/opt", HOME, "/tmp", "/var", "/var/lib"];
+const DIRECTORIES: [&str; 9] =
+    ["", "/etc", "/etc/kubernetes/manifests", "/home", "/opt", HOME, "/tmp", "/var", "/var/lib"];
 
 /// Files, by their absolute paths. A directory exists while there is a file in it.
 #[derive(Debug, Default)]
@@ -22,6 +26,32 @@ pub(crate) struct Files {
 
 thread_local! {
     static FILES: RefCell<Files> = RefCell::default();
+    /// The absolute path of the working directory.
+    static WORKING: RefCell<String> = RefCell::new(HOME.into());
+}
+
+/// The working directory, as `pwd` prints it.
+pub(crate) fn working_directory() -> String {
+    WORKING.with_borrow(|path| if path.is_empty() { "/".into() } else { path.clone() })
+}
+
+/// Changes the working directory, and returns the earlier one.
+pub(crate) fn enter(path: &str) -> String {
+    let earlier = working_directory();
+    WORKING.set(absolute(path));
+    earlier
+}
+
+/// Runs a command in the home directory, wherever the user's own commands run meanwhile.
+pub(crate) async fn at_home<T>(command: impl Future<Output = T>) -> T {
+    let mut command = pin!(command);
+    let poll = |context: &mut Context<'_>| {
+        let earlier = enter(HOME);
+        let progress = command.as_mut().poll(context);
+        enter(&earlier);
+        progress
+    };
+    poll_fn(poll).await
 }
 
 /// Runs `work` with access to the stored files.
@@ -32,7 +62,11 @@ pub(crate) fn with<T>(work: impl FnOnce(&mut Files) -> T) -> T {
 /// The absolute path, without `.`, `..` and a slash at its end. That of the root is empty.
 pub(crate) fn absolute(path: &str) -> String {
     let relative = path.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with('/'));
-    let base = if path.starts_with('/') { "" } else { HOME };
+    let base = match relative {
+        Some(_) => HOME.into(),
+        None if path.starts_with('/') => String::new(),
+        None => working_directory(),
+    };
     let mut absolute = String::new();
     for name in base.split('/').chain(relative.unwrap_or(path).split('/')) {
         match name {

@@ -17,6 +17,7 @@ use crate::control_plane::{self, DATABASE, MANIFEST};
 use crate::endpoints::Page;
 use crate::files::{self, Files};
 use crate::model::Model;
+use crate::node_status::Members;
 use crate::origins;
 use crate::session::Session;
 
@@ -91,6 +92,12 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn hosted(this: &Description) -> Vec<String>;
 
+    #[wasm_bindgen(method, getter, js_name = hasLeader)]
+    fn has_leader(this: &Description) -> Option<bool>;
+
+    #[wasm_bindgen(method, getter)]
+    fn stopped(this: &Description) -> Option<Vec<String>>;
+
     #[wasm_bindgen(method, getter)]
     fn backup(this: &Description) -> Option<String>;
 
@@ -118,6 +125,15 @@ impl Io {
     /// Whether a lesson runs the command, for which the user's variables do not count.
     pub(crate) fn is_lesson(&self) -> bool {
         self.describe().is_lesson() == Some(true)
+    }
+
+    /// The state of the members. Only the user's terminal is told of their faults.
+    pub(crate) fn members(&self) -> Members {
+        let page = self.describe();
+        Members {
+            has_leader: page.has_leader() != Some(false),
+            stopped: page.stopped().unwrap_or_default(),
+        }
     }
 
     /// The page that shows the terminal.

@@ -4,15 +4,12 @@
 use crate::control_plane::{self, API_SERVER_MANIFEST, MANIFEST};
 use crate::files::{self, Files};
 use crate::io::Io;
-use crate::static_pods::api_server;
+use crate::node_status::{self, Members, Pod, State};
+use crate::static_pods::{self, api_server};
 
 /// How the API server is restarted, which people try in other ways first.
 pub(crate) const API_SERVER_HINT: &str = "Hint: the API server is a static pod. To restart it, \
     move kube-apiserver.yaml out of /etc/kubernetes/manifests and back.";
-
-/// The static pods, and their manifests.
-const PODS: [(&str, &str); 2] =
-    [("etcd-controlplane", MANIFEST), ("kube-apiserver-controlplane", API_SERVER_MANIFEST)];
 
 /// The manifests that the kubelet sees.
 #[derive(PartialEq, Eq)]
@@ -60,7 +57,11 @@ fn why_no_start(files: &Files, has_changed: bool, why: &str) -> String {
 
 /// The answer to a kubectl command that the model does not get: about contexts, while the API
 /// server's manifest is away or wrong, and about the static pods.
-pub(crate) fn answer(files: &Files, words: &[String]) -> Option<Result<String, String>> {
+pub(crate) fn answer(
+    files: &Files,
+    members: &Members,
+    words: &[String],
+) -> Option<Result<String, String>> {
     let words = Vec::from_iter(words.iter().map(String::as_str));
     if *words.first()? != "kubectl" {
         return None;
@@ -73,26 +74,47 @@ pub(crate) fn answer(files: &Files, words: &[String]) -> Option<Result<String, S
              and leads it to etcd."
         )));
     }
-    if !words.iter().any(|word| word.ends_with("kube-system")) {
+    // Without a leader, the model lets the command time out.
+    if !members.has_leader || !words.iter().any(|word| word.ends_with("kube-system")) {
         return None;
     } else if lists_pods(&words) {
-        return Some(Ok(static_pods(files)));
+        return Some(Ok(pod_table(files)));
     }
-    let names = |pod: &str| {
-        words.iter().any(|word| word.starts_with(pod) || word.contains(&format!("/{pod}")))
-    };
-    let (path, hint) = match (names("etcd"), names("kube-apiserver")) {
-        (true, _) => {
-            (MANIFEST, "Hint: etcdctl and etcdutl are on this node, so no exec is needed.")
-        }
-        (_, true) => (API_SERVER_MANIFEST, API_SERVER_HINT),
-        _ => return None,
-    };
-    let manifest = files.get(path)?;
-    Some(match words.contains(&"describe") || words.contains(&"get") {
-        true => Ok(format!("# The static pod {path}\n{}", String::from_utf8_lossy(&manifest))),
-        false => Err(format!("error: this pod follows only its manifest, {path}\n{hint}")),
+    let (pod, name) = node_status::pods(files).into_iter().find_map(|pod| {
+        let mut names = words.iter().filter_map(|word| word.rsplit('/').next());
+        names.find(|name| name.starts_with(pod.name)).map(|name| (pod, name))
+    })?;
+    let has = |verb| words.contains(&verb);
+    Some(if !pod.exists() || name != pod.full_name() {
+        Err(format!(
+            "Error from server (NotFound): pods {name:?} not found\nHint: `kubectl get pods -n \
+             kube-system` lists the static pods."
+        ))
+    } else if has("describe") || has("get") {
+        let manifest = files.get(pod.manifest)?;
+        Ok(format!("# The static pod {}\n{}", pod.manifest, String::from_utf8_lossy(&manifest)))
+    } else if has("logs") {
+        Ok(node_status::log(files, members, &pod))
+    } else if has("delete") {
+        Ok(format!("pod {name:?} deleted\n{}", after_deletion(files, &pod)))
+    } else {
+        let no_exec = "Hint: etcdctl and etcdutl are on this node, so no exec is needed.";
+        let hint = if pod.manifest == MANIFEST { no_exec } else { API_SERVER_HINT };
+        Err(format!("error: this pod follows only its manifest, {}\n{hint}", pod.manifest))
     })
+}
+
+/// The note for a static pod that kubectl has deleted. That removes only its mirror pod.
+fn after_deletion(files: &Files, pod: &Pod) -> String {
+    let state = match static_pods::etcd_directory(files) {
+        _ if pod.manifest != MANIFEST => API_SERVER_HINT.into(),
+        Ok(directory) => format!("etcd runs on {directory}."),
+        Err(why) => why,
+    };
+    format!(
+        "Note: that was only the mirror of a static pod. The kubelet has made it again, and \
+         restarts the container only when the manifest changes.\n{state}\n"
+    )
 }
 
 /// Whether a command in the namespace kube-system asks for the table of its pods.
@@ -105,9 +127,13 @@ fn lists_pods(words: &[&str]) -> bool {
     matches!(*rest, [_, "get", "pods" | "pod" | "po"])
 }
 
-fn static_pods(files: &Files) -> String {
-    let pods = PODS.iter().filter(|(_, manifest)| files.get(manifest).is_some());
-    let rows = Vec::from_iter(pods.map(|(name, _)| format!("{name:30}1/1     Running\n")));
+fn pod_table(files: &Files) -> String {
+    let row = |pod: Pod| match pod.state {
+        State::Absent(_) => String::new(),
+        State::Exited(_) => format!("{:30}0/1     CrashLoopBackOff\n", pod.full_name()),
+        State::Running => format!("{:30}1/1     Running\n", pod.full_name()),
+    };
+    let rows = node_status::pods(files).map(row);
     format!(
         "{:30}READY   STATUS\n{}# These are the static pods. With -A, kubectl lists the others.\n",
         "NAME",
@@ -123,15 +149,23 @@ mod tests {
     fn kubectl_needs_the_manifest_of_the_api_server() {
         let mut files = Files::default();
         control_plane::install(&mut files);
-        let ask = |files: &Files, line| answer(files, &shlex::split(line).unwrap());
+        let mut members = Members { has_leader: false, stopped: Vec::new() };
+        let list = shlex::split("kubectl get pods -n kube-system").unwrap();
+        assert_eq!(answer(&files, &members, &list), None);
+        members.has_leader = true;
+        let ask = |files: &Files, line| answer(files, &members, &shlex::split(line).unwrap());
         let pod = ask(&files, "kubectl describe pod etcd-controlplane -n kube-system");
         assert!(pod.unwrap().unwrap().contains("--cert-file="));
         for line in ["kubectl get pods -n kube-system", "kubectl -n kube-system get po -o wide"] {
             let table = ask(&files, line).unwrap().unwrap();
-            assert!(PODS.iter().all(|(name, _)| table.contains(name)), "{line}");
+            assert!(table.matches("-controlplane").count() == 2, "{line}");
         }
         let deleted = ask(&files, "kubectl delete pod kube-apiserver-controlplane -n kube-system");
-        assert!(deleted.unwrap().unwrap_err().ends_with(API_SERVER_HINT));
+        assert!(deleted.unwrap().unwrap().contains(API_SERVER_HINT));
+        let deleted = ask(&files, "kubectl -n kube-system delete pod etcd-controlplane");
+        assert!(deleted.unwrap().unwrap().ends_with("etcd runs on /var/lib/etcd.\n"));
+        let other = ask(&files, "kubectl -n kube-system delete pod/etcd-master");
+        assert!(other.unwrap().unwrap_err().contains("\"etcd-master\" not found"));
         assert_eq!(ask(&files, "kubectl get leases -n kube-system"), None);
         assert_eq!(ask(&files, "kubectl get pods"), None);
         files.remove(API_SERVER_MANIFEST);

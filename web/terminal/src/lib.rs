@@ -18,6 +18,7 @@ mod io;
 mod kubelet;
 mod line;
 mod model;
+mod node_status;
 pub mod objects;
 mod options;
 mod origins;
@@ -63,6 +64,12 @@ thread_local! {
 /// Runs a command line. Returns the exit code.
 #[wasm_bindgen]
 pub async fn run(line: String, io: Io) -> u8 {
+    let is_lesson = io.is_lesson();
+    let work = Box::pin(run_line(line, io));
+    if is_lesson { files::at_home(work).await } else { work.await }
+}
+
+async fn run_line(line: String, io: Io) -> u8 {
     // Only a node in the browser keeps its files for a reload: a server's backups stay in memory.
     let is_node = io.page().is_in_browser;
     if is_node {
@@ -86,6 +93,7 @@ pub async fn run(line: String, io: Io) -> u8 {
 #[wasm_bindgen]
 pub fn forget() {
     ENVIRONMENT.take();
+    files::enter(files::HOME);
     files::with(std::mem::take);
     // A command that the logout has ended may have saved the files again.
     saved::save(&Files::default());
@@ -94,6 +102,7 @@ pub fn forget() {
 /// Gives the node its first files again, for a step or a task that starts anew.
 #[wasm_bindgen(js_name = resetNode)]
 pub fn reset_node() {
+    files::enter(files::HOME);
     files::with(|files| {
         saved::load(files);
         control_plane::reset(files);
@@ -127,7 +136,8 @@ async fn run_command(line: &str, io: Io) -> u8 {
         && let Ok(parsed) = parse(command.unwrap_or(line))
         && let Some(words) = model::words_for_model(&parsed)
     {
-        return match files::with(|files| kubelet::answer(files, &words)) {
+        let members = io.members();
+        return match files::with(|files| kubelet::answer(files, &members, &words)) {
             None => model::run(model, words, end, &io).await,
             Some(answer) => report(answer, &io),
         };
@@ -192,6 +202,11 @@ fn run_utility(line: &Line, io: &Io) -> Option<u8> {
         [] => return Some(0),
         _ => {}
     }
+    let (members, is_node) = (io.members(), io.page().is_in_browser);
+    if is_node && let Some(answer) = files::with(|files| node_status::run(files, &members, &words))
+    {
+        return Some(report(answer, io));
+    }
     let before = files::with(|files| Manifests::of(files));
     let outcome = files::with(|files| utilities::run(files, &words))?;
     kubelet::react(&before, outcome == Ok(Outcome::RestartsKubelet), io);
@@ -218,14 +233,14 @@ pub fn manifest(path: Option<String>) -> String {
     String::from_utf8_lossy(&manifest.unwrap_or_default()).into_owned()
 }
 
-/// Saves the API server's manifest. Returns whether the API server starts from it.
+/// Saves a manifest of the API server. Returns whether the API server starts from it.
 #[wasm_bindgen(js_name = saveApiServer)]
 #[must_use]
-pub fn save_api_server(manifest: &str) -> bool {
+pub fn save_api_server(manifest: &str, path: &str) -> bool {
     files::with(|files| {
-        files.write(control_plane::API_SERVER_MANIFEST, manifest.into());
+        files.write(path, manifest.into());
         saved::save(files);
-        static_pods::api_server(files).is_ok()
+        path == control_plane::API_SERVER_MANIFEST && static_pods::api_server(files).is_ok()
     })
 }
 

@@ -7,8 +7,8 @@ use wasm_bindgen::prelude::*;
 
 use crate::files::Files;
 
-/// The page removes this item at a logout.
-const STORAGE_KEY: &str = "kvorum/terminal-files";
+/// The first line of the saved text if a file is missing in it. A task then begins again.
+const PARTIAL: &str = "partial\n";
 
 /// The most bytes of files that are kept. Browsers allow a site about 5 MB of text.
 const BYTES_MAX: usize = 2 << 20;
@@ -22,16 +22,23 @@ extern "C" {
     fn set_item(name: &str, text: &str) -> Result<(), JsValue>;
 }
 
+/// The name of the item, as the page has set it. The page removes the item at a logout.
+fn storage_key() -> String {
+    let named = js_sys::Reflect::get(&js_sys::global(), &"kvorumTerminalFiles".into());
+    named.ok().and_then(|name| name.as_string()).unwrap_or_else(|| "kvorum/terminal-files".into())
+}
+
 /// Adds the files from before a reload, if there are no files yet.
 pub(crate) fn load(files: &mut Files) {
     if files.iter().next().is_none() {
-        decode(&get_item(STORAGE_KEY).ok().flatten().unwrap_or_default(), files);
+        decode(&get_item(&storage_key()).ok().flatten().unwrap_or_default(), files);
     }
 }
 
 pub(crate) fn save(files: &Files) {
     // A browser that refuses loses the files at a reload, and must not bring older ones back.
-    let _ = set_item(STORAGE_KEY, &encode(files)).or_else(|_| set_item(STORAGE_KEY, ""));
+    let key = storage_key();
+    let _ = set_item(&key, &encode(files)).or_else(|_| set_item(&key, PARTIAL));
 }
 
 /// A line for each file that fits, the small ones first: its path and its content, in base64.
@@ -43,7 +50,8 @@ fn encode(files: &Files) -> String {
         bytes <= BYTES_MAX
     });
     let line = |(path, content)| [STANDARD.encode(path), STANDARD.encode(content)].join(" ");
-    fitting.map(line).collect::<Vec<_>>().join("\n")
+    let lines = Vec::from_iter(fitting.map(line));
+    [if bytes > BYTES_MAX { PARTIAL } else { "" }, &lines.join("\n")].concat()
 }
 
 fn decode(text: &str, files: &mut Files) {
@@ -63,7 +71,9 @@ mod tests {
         let (mut files, mut loaded) = (Files::default(), Files::default());
         files.write("/a b.db", vec![0xff]);
         files.write("/empty", Vec::new());
+        assert!(!encode(&files).starts_with(PARTIAL));
         files.write("/large.db", vec![0; BYTES_MAX]);
+        assert!(encode(&files).starts_with(PARTIAL));
         decode(&encode(&files), &mut loaded);
         assert_eq!(
             (loaded.list("/"), loaded.get("/a b.db")),

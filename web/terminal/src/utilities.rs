@@ -1,7 +1,7 @@
 //! The few programs beside etcdctl that a backup and a restore need: they show and change files.
 
 use crate::control_plane::{self, API_SERVER_MANIFEST, MANIFEST};
-use crate::files::{Files, HOME, absolute};
+use crate::files::{self, Files, HOME, absolute};
 use crate::kubelet::API_SERVER_HINT;
 use crate::options::Options;
 use crate::{file_changes, grep, origins, static_pods};
@@ -9,8 +9,7 @@ use crate::{file_changes, grep, origins, static_pods};
 /// The most bytes of a file that are shown.
 const SHOWN_BYTES: usize = 64 * 1024;
 
-const NO_WATCH: &str = "no program is repeated here, and there is no crictl.\nHint: `kubectl get \
-    pods -n kube-system` lists the static pods, and `etcdctl endpoint health` asks etcd.";
+const NO_WATCH: &str = "no program is repeated here.\nHint: run it without `watch`.";
 
 /// What a utility has done.
 #[derive(Debug, PartialEq, Eq)]
@@ -53,7 +52,8 @@ pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome,
             operands(&options)?.iter().try_for_each(|path| remove(files, path, &options))?;
             Ok(Outcome::Printed(String::new()))
         }),
-        "pwd" => parse("").map(|_| Outcome::Printed(format!("{HOME}\n"))),
+        "pwd" => parse("").map(|_| Outcome::Printed(files::working_directory() + "\n")),
+        "cd" => parse("").and_then(|options| change_directory(files, &options)).map(|()| nothing()),
         "echo" => match rest.first().map(String::as_str) {
             Some(option @ ("-n" | "-e" | "-E")) => {
                 Err(format!("{option} is not known here: leave it out"))
@@ -94,11 +94,8 @@ fn refusal(program: &str) -> Option<String> {
         "vi" | "vim" | "nano" => {
             format!("only this works here: vi {MANIFEST}, or {API_SERVER_MANIFEST}")
         }
-        "cd" => "you stay in /root here: write whole paths".into(),
         "head" | "tail" | "wc" => format!("write cat FILE | {program}"),
-        "journalctl" | "dmesg" => "this node keeps no logs; `endpoint health --cluster` and \
-                                   `kubectl get --raw /readyz` say what fails"
-            .into(),
+        "journalctl" | "dmesg" => "`endpoint health --cluster` says what fails here".into(),
         "kubeadm" | "kubelet" => "only kubectl, etcdctl and etcdutl are on this node".into(),
         "alias" | "time" | "which" | "for" | "source" | "bash" | "sh" => {
             "there is no shell here: enter etcdctl and etcdutl by their names".into()
@@ -124,7 +121,24 @@ fn repeats_program(words: &[String]) -> bool {
 }
 
 fn is_manifest(files: &Files, path: &str) -> bool {
-    [&control_plane::manifest_path(files), API_SERVER_MANIFEST].contains(&&*absolute(path))
+    let path = absolute(path);
+    path == control_plane::manifest_path(files) || path.ends_with("/kube-apiserver.yaml")
+}
+
+fn change_directory(files: &Files, options: &Options<'_>) -> Result<(), String> {
+    let path = match *options.operands {
+        [] => HOME,
+        ["-"] => return Err("- is not known here: name the directory".into()),
+        [path] => path,
+        _ => return Err("too many arguments".into()),
+    };
+    if files.get(path).is_some() {
+        return Err(format!("{path}: Not a directory"));
+    } else if !files.is_directory(path) {
+        return Err(missing(path) + "\nHint: a directory exists here once there is a file in it.");
+    }
+    files::enter(path);
+    Ok(())
 }
 
 fn operands<'a>(options: &'a Options<'_>) -> Result<&'a [&'a str], String> {
@@ -184,6 +198,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn paths_are_relative_to_the_working_directory() {
+        let mut files = Files::default();
+        control_plane::install(&mut files);
+        let mut run = |line: &str| run(&mut files, &shlex::split(line).unwrap()).unwrap();
+        let printed = |text: &str| Ok(Outcome::Printed(text.into()));
+        for line in ["cd /etc/kubernetes", "cd manifests/", "mv *.yaml ~", "mv ~/etcd.yaml ."] {
+            assert_eq!(run(line), printed(""), "{line}");
+        }
+        assert_eq!(run("vi etcd.yaml"), Ok(Outcome::EditsManifest(MANIFEST.into())));
+        for line in ["cd nowhere", "cd etcd.yaml", "cd -", "cd / /"] {
+            assert!(run(line).is_err(), "{line}");
+        }
+        assert_eq!(run("pwd"), printed("/etc/kubernetes/manifests\n"));
+        let unseen = files::at_home(async { absolute("a") });
+        assert_eq!(futures_util::FutureExt::now_or_never(unseen).unwrap(), "/root/a");
+        assert_eq!(run("ls"), printed("etcd.yaml\n"));
+        assert_eq!((run("cd ../../.."), run("pwd")), (printed(""), printed("/\n")));
+        assert_eq!((run("cd"), run("ls")), (printed(""), printed("kube-apiserver.yaml\n")));
+    }
+
+    #[test]
     fn files_of_the_node_are_shown_and_kept() {
         let mut files = Files::default();
         control_plane::install(&mut files);
@@ -205,7 +240,6 @@ mod tests {
         assert_eq!(run("ls -l /var/lib/etcd/member/snap"), printed("        0 db\n"));
         assert_eq!((run("pwd"), run("echo a  b")), (printed("/root\n"), printed("a b\n")));
         assert!(run("kubeclt get pods").unwrap().unwrap_err().contains("did you mean kubectl"));
-        assert!(run("journalctl -u kubelet").unwrap().unwrap_err().contains("keeps no logs"));
         for line in ["watch crictl ps", "watch -n 1 'crictl ps | grep etcd'"] {
             assert!(run(line).unwrap().unwrap_err().ends_with(NO_WATCH), "{line}");
         }
