@@ -6,6 +6,8 @@
 //                                │ no: its files come from the network, and are kept, each if it
 //                                └── is as `build.json` says; only then the old cache is deleted
 
+importScripts('offline-lessons.js?{{build}}');
+
 const PREFIX = 'kvorum-site-';
 // Hosts of files let browsers keep them for minutes: after an update new files would meet old ones.
 const CHECKED = { cache: 'no-cache' };

@@ -8,9 +8,9 @@
 //! kvorum_worker.js, …        the node
 //! *.js                       web/scripts/*.js, and what they import from worker/package
 //! style.css, assets/…        web/style.css, web/assets/…
-//! lessons/…                  web/lessons/…
+//! lessons/…                  web/lessons/…, each NAME.md also as NAME.txt
 //! docs/*.html                the pages that the index lists, with the template web/manual.html
-//! *.br                       each of these files, compressed for servers
+//! *.br                       each of these files but the lessons, compressed for servers
 //! ```
 
 use std::collections::BTreeMap;
@@ -45,6 +45,10 @@ impl File {
         self.packed.as_deref().unwrap_or(&self.bytes)
     }
 }
+
+/// The directory of the lessons. Teachers change its files, so these have neither hashes nor
+/// compressed copies, which would then be out of date.
+const LESSONS_DIR: &str = "lessons/";
 
 /// The suffix of a compressed file's name.
 const BROTLI_SUFFIX: &str = ".br";
@@ -105,7 +109,15 @@ fn collect_documents(files: &mut Files) -> Result<()> {
     let url = std::env::var(URL_VARIABLE).unwrap_or_default();
     insert(files, "index.html".into(), with_site_url(&text, &url)?.into_bytes())?;
     insert(files, "style.css".into(), fs::read(root::path("web/style.css"))?)?;
-    collect(&root::path("web/lessons"), "lessons/", files)?;
+    let mut lessons = Files::new();
+    collect(&root::path("web/lessons"), LESSONS_DIR, &mut lessons)?;
+    for (name, bytes) in lessons {
+        // Generators such as mdBook publish no files of Markdown.
+        if let Some(stem) = name.strip_suffix(".md").filter(|stem| !stem.ends_with("README")) {
+            insert(files, format!("{stem}.txt"), bytes.clone())?;
+        }
+        insert(files, name, bytes)?;
+    }
     manual::add(files)
 }
 
@@ -166,9 +178,8 @@ fn fill(files: &mut Files, id: Option<&str>) -> Result<String> {
     }
     // Browsers cache the files in `build.json`. Leave out `index.html`, which some web hosts
     // redirect to `/`, and the converter for data of early versions, which few users need.
-    let others = files
-        .iter()
-        .filter(|(name, _)| *name != "index.html" && !name.starts_with(compile::CONVERT.dir));
+    let left_out = ["index.html", compile::CONVERT.dir, LESSONS_DIR];
+    let others = files.iter().filter(|(name, _)| !left_out.iter().any(|it| name.starts_with(it)));
     let hashes: BTreeMap<&String, String> =
         others.map(|(name, bytes)| (name, integrity(bytes))).collect();
     let file = serde_json::json!({ "build": build, "files": hashes });
@@ -205,6 +216,9 @@ fn pack(files: Files, previous_dir: &Path, kind: Kind) -> Result<BTreeMap<String
     let existing = read(previous_dir).unwrap_or_default();
     let quality = if kind == Kind::Release { BEST_QUALITY } else { QUICK_QUALITY };
     let pack_one = |(name, bytes): &(String, Vec<u8>)| {
+        if name.starts_with(LESSONS_DIR) {
+            return Ok((name.clone(), File { bytes: bytes.clone(), packed: None }));
+        }
         let same = existing.get(name).filter(|file| file.bytes == *bytes).cloned();
         Ok((name.clone(), same.map_or_else(|| packed(bytes.clone(), quality), Ok)?))
     };

@@ -15,12 +15,15 @@ const LOAD_MAX: usize = 1_220_000;
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, a page
 /// without a hub, or the previews of links.
-const ON_DEMAND: [&str; 22] = [
+const ON_DEMAND: [&str; 25] = [
     "docs/",
     "lessons/",
     "assets/building.js",
     "assets/console.",
     "assets/embed.js",
+    "assets/embed-lesson.js",
+    "assets/lesson-commands.js",
+    "assets/vi-keys.js",
     "assets/kubernetes",
     "assets/lab.css",
     "assets/manifest.js",
@@ -32,7 +35,7 @@ const ON_DEMAND: [&str; 22] = [
     "assets/viewer.js",
     "convert.js",
     "folder.js",
-    "offline.js",
+    "offline",
     "restore.js",
     "restorer.js",
     "tabs.js",
