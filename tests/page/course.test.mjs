@@ -71,6 +71,7 @@ scene(
     await tab.page.reload();
     await tab.leader();
     await tab.says('[data-step=now] h3', /Save it/);
+    await tab.says('.near-miss', /saved without certificates/);
     run = await openTerminal(tab);
     assert.equal(await run('ls /opt'), 'plain.db\n');
     await tab.page.getByRole('button', { name: /^Run sudo/ }).click();

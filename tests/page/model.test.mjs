@@ -75,9 +75,9 @@ scene(
     await tryAll();
     await at('See who leads');
     assert.match(await tryAll(), /kube-scheduler +tab-/);
+    await at('Crash etcd');
+    await operate(tab, await tab.leader(), 'Crash');
     await guess('Yes');
-    const leader = await tab.leader();
-    await operate(tab, leader, 'Crash');
     assert.equal(await tryAll(), 'deployment.apps/hello scaled\n');
     await complete();
     await pods(5);

@@ -64,14 +64,14 @@ scene('a browser loads the files of a page once, and anew when the site has chan
   const tab = await browser.open('/');
   await tab.leader();
   await keepsSite(tab);
-  const files = server.asked.filter((path) => !['/', '/build.json', '/offline.js'].includes(path));
+  const files = server.asked.filter((path) => !['/', '/build.json'].includes(path) && !path.startsWith('/offline'));
   assert.deepEqual(files.filter((path, index) => files.indexOf(path) !== index), [], 'loaded twice');
 
   server.asked.length = 0;
   await tab.page.reload();
   await tab.leader();
   // A browser looks for a new service worker whenever it likes.
-  const asked = server.asked.filter((path) => path !== '/offline.js');
+  const asked = server.asked.filter((path) => !path.startsWith('/offline'));
   assert.deepEqual([...new Set(asked)].sort(), ['/', '/build.json']);
 
   const style = `${await readFile(join(host, 'style.css'))}:root { --of: the-next-build; }`;

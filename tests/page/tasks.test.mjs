@@ -190,6 +190,73 @@ scene('a lost majority is recovered with the solution that the task shows', asyn
   await expect('✓✓✓✓✓✓');
 });
 
+scene('a reload keeps the files, the clock and the lost members of a task', async (stage) => {
+  const { page, tab, run, details, check, expect } = await openTask(stage, 'majority');
+  const first = await details();
+  const left = async () => {
+    const [, minutes, seconds] = (await page.getByRole('timer').textContent()).match(/(\d+):(\d+)/);
+    return minutes * 60 + Number(seconds);
+  };
+  assert.match(await run('crictl logs etcd'), /(failed to reach member[^]*){2}no leader/);
+  await check();
+  const [, restore, edit] = (await page.locator('.solution pre').textContent()).split('\n');
+  await run(restore);
+  const before = await until('the clock to run', async () => (await left()) < 597 && left());
+  await page.reload();
+  await ready(tab);
+  assert.ok((await left()) <= before);
+  assert.deepEqual([await details(), await check()], [first, '✓✕✕✕✕✓']);
+  const stopped = Object.values(await tab.cards()).filter((card) => card.role === 'stopped');
+  assert.deepEqual(
+    stopped.map((card) => /start/i.test(card.actions.join())),
+    [false, false],
+  );
+
+  await press(tab, 'Another variant');
+  assert.deepEqual(await details(), first, 'the button asks first');
+  await run(edit);
+  await expect('✓✓✓✓✓✓');
+
+  // Files that are too large for the browser's storage are not lost in silence.
+  await page.evaluate(() => sessionStorage.setItem('kvorum/terminal-files', 'partial\n'));
+  await page.reload();
+  await tab.says('.begun-again', /too large .* its clock, begins again/, PREPARED_MS);
+  await ready(tab);
+  assert.equal(await check(), '✕✕✕✕✕✓');
+});
+
+scene("a candidate's first commands find the fault, and vi writes and quits", async (stage) => {
+  const { page, tab, run, expect } = await openTask(stage, 'endpoint');
+  assert.equal(await run(`cd ${MANIFESTS}`, 'pwd'), `${MANIFESTS}\n`);
+  assert.match(await run('systemctl status kubelet'), /active \(running\)/);
+  assert.match(await run('journalctl -u kubelet | tail -1'), /failed container=kube-apiserver/);
+  const [id] = (await run('sudo crictl ps -a | grep Exited')).split(' ');
+  const [, wrong] = (await run(`crictl logs ${id}`)).match(/failed to connect to (\S+)/);
+  await run(`sed -i 's#${wrong}#https://127.0.0.1:2379#' kube-apiserver.yaml`);
+  assert.equal((await run('crictl ps')).match(/Running/g).length, 2);
+  assert.match(await run('kubectl -n kube-system delete pod etcd-controlplane'), /" deleted\n/);
+
+  const editor = page.locator('kvorum-manifest textarea');
+  const vi = async (path, change, command) => {
+    await run(`vi ${path}`);
+    await editor.fill(change(await until('the manifest', () => editor.inputValue())));
+    await editor.pressSequentially(command);
+    await editor.press('Enter');
+    await editor.waitFor({ state: 'detached' });
+  };
+  await vi('etcd.yaml', (text) => text, ':wq');
+  await vi('etcd.yaml', (text) => `${text}# discarded\n`, ':q!');
+  await vi('etcd.yaml', (text) => text.replace('kind: Pod', 'kind: {Pod'), ':wq');
+  await tab.says('kvorum-terminal .note', /cannot read this manifest/);
+  await run('mv etcd.yaml ..');
+  await vi('../etcd.yaml', (text) => `${text.replace('{Pod', 'Pod')}# kept\n`, ':wq');
+  assert.equal(
+    await run('mv ../etcd.yaml .', "grep '#' etcd.yaml").then((it) => it.match(/#.*/g).join()),
+    '# kept',
+  );
+  await expect('✓✓✓');
+});
+
 const ETCD = `${MANIFESTS}/etcd.yaml`;
 const API_SERVER = `${MANIFESTS}/kube-apiserver.yaml`;
 

@@ -8,6 +8,8 @@
 // page's address. CSS variables `--kvorum-NAME` become those of the page: see the top of its
 // style.css.
 
+import { setLessonCluster } from './embed-lesson.js';
+
 const THEME = [
   'ground', 'panel', 'sunk', 'line', 'text', 'soft', 'accent', 'accent-text', 'accent-sunk',
   'flash', 'radius', 'gap', 'sans', 'mono',
@@ -24,7 +26,8 @@ export class KvorumCluster extends Base {
   connectedCallback() {
     const root = this.shadowRoot ?? this.attachShadow({ mode: 'open' });
     root.innerHTML = `<style>
-      :host { display: block; height: 32rem; }
+      :host { display: block; height: 512px; }
+      :host([lesson]) { height: 760px; }
       :host([hidden]) { display: none; }
       iframe { width: 100%; height: 100%; border: 0; border-radius: inherit; }
     </style>`;
@@ -44,7 +47,8 @@ export class KvorumCluster extends Base {
     const address = new URL(this.getAttribute('src') ?? beside, document.baseURI);
     const query = address.searchParams;
     for (const { name, value } of this.attributes) if (!OWN.has(name)) query.set(name, value);
-    if (!query.has('show')) query.set('show', 'members keys');
+    if (query.has('lesson')) setLessonCluster(this, query);
+    else if (!query.has('show')) query.set('show', 'members keys');
     const style = getComputedStyle(this);
     const theme = THEME.map((name) => [name, style.getPropertyValue(`--kvorum-${name}`).trim()]);
     const set = theme.filter(([, value]) => value).map(([name, value]) => `${name}:${value}`);

@@ -17,8 +17,7 @@ pub fn start() {
     spawn_local(async {
         let location = window().location();
         let address = browser::visit::address();
-        // This call fixes the answer for this address, before a link can change the fragment.
-        let is_practice = browser::visit::is_practice();
+        // This call fixes the practice cluster, before a link can change the fragment.
         browser::visit::name_tab();
         let source = match &address {
             Ok(address) if address.is_without_hub => Source::Static,
@@ -32,12 +31,12 @@ pub fn start() {
             _ => source,
         };
         if let Some(lesson) = browser::visit::parameter("lesson")
-            && !is_practice
+            && let Some(url) = browser::visit::url_for_lesson(&lesson)
             && address.as_ref().is_ok_and(|address| address.join.is_none())
         {
             // Only the section is kept, because the rest of a fragment can name a cluster.
             let section = Section::of(&browser::visit::hash()).map(Section::address);
-            let url = browser::visit::practice_url(&lesson) + &section.unwrap_or_default();
+            let url = url + &section.unwrap_or_default();
             // Navigating fails only if the page is being closed.
             let _ = location.replace(&url);
             return;

@@ -80,6 +80,27 @@ async function revokeLeases(learner) {
   await learner.run(...leases.map((lease) => `lease revoke ${lease}`));
 }
 
+/** Crashes the member through which the watch runs, after a watch is started if none runs. */
+async function crashServer(learner) {
+  await commands(learner);
+  await waitFor(/A watch on/)(learner);
+  const text = await learner.page.locator('[data-step=now] > p').first().textContent();
+  await learner.member(text.match(/through member (\w+)/)[1], 'Crash');
+}
+
+const locks = ({ page }) => page.getByRole('button', { name: 'Stop lock door' });
+
+/** Has one client hold the lock, and another wait for it. */
+async function queueTwo(learner) {
+  while ((await locks(learner).count()) < 2) await learner.run('lock door');
+}
+
+async function handOver(learner) {
+  await queueTwo(learner);
+  await learner.page.locator('.near-miss').waitFor({ state: 'detached' });
+  await locks(learner).first().click();
+}
+
 const inHealth = (verb) => async (learner) => {
   await learner.tab.section('Health');
   const rows = learner.page.locator('[data-health]');
@@ -117,18 +138,21 @@ const WAYS = {
   'majority: Bring back the other one': bringBack,
   'reads: Leave one member behind': [cutOff(follower), cutOff(leader)],
   'reads: Mend the links': links('Up'),
-  'watch: Take its member away': unseat,
+  'watch: Take its member away': crashServer,
   'watch: Bring the member back': bringBack,
   'compare: Compare first': transaction,
   'compare: Do it again': transaction,
   'lease: Attach a key': grantAndAttach,
   'lease: Wait': revokeLeases,
+  'lease: Ask for it again': queueTwo,
+  'lease: Hand it over': handOver,
   'members: Lose a member': members(follower, 'Crash'),
   'members: Remove it first': inHealth('Remove'),
   'members: Add a learner': pressed('Add a member'),
   'members: Promote it': inHealth('Promote'),
   'backup: Start etcd from it': startFrom('/var/lib/etcd-restored'),
-  "kubernetes: Crash etcd's leader": unseat.map((way) => inTurn(way, waitFor(/leads/), askAgain)),
+  "kubernetes: Crash etcd's leader": unseat,
+  'kubernetes: Scale without it': askAgain,
   'kubernetes-outage: Lose the majority': loseMajority,
   'kubernetes-outage: Find the cause': [
     typed('kubectl get --raw /readyz'),
@@ -152,7 +176,7 @@ const WAYS = {
   'slowly: Take the leader away': ['Crash', 'Freeze', 'Cut off'].map((name) =>
     inTurn(members(leader, name), play),
   ),
-  'slowly: Ask why': inTurn(bringBack, play),
+  'slowly: Ask why': inTurn((learner) => learner.pressAny('Why?'), bringBack, play),
   'minority: Wait for a leader': play,
   'minority: Cut it off, and write': inTurn(members(leader, 'Cut off'), pressed('Put'), play),
   'minority: Let the others go on': play,

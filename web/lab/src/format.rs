@@ -52,8 +52,13 @@ mod tests {
 
     #[test]
     fn causes_are_traced_to_the_first() {
-        let event =
-            |cause| Event { at: 0, kind: Kind::Log, text: String::new(), cause, counter: None };
+        let event = |cause| Event {
+            at: 0,
+            kind: Kind::Log,
+            text: String::new(),
+            cause,
+            counters: Vec::new(),
+        };
         let events = [event(None), event(Some(0)), event(Some(3)), event(Some(1))];
         assert_eq!(causes(&events, 3), [1, 0]);
         assert!(causes(&events, 0).is_empty() && causes(&events, 2).is_empty());

@@ -1,6 +1,9 @@
 //! The Lab: a simulated cluster that the page controls. A *moment* is a point in virtual time, in
 //! milliseconds, and the *inputs* of a script are the user's actions with their times.
 
+use kvorum_web::cluster::rules::live;
+use kvorum_web::learn::rules::lesson::Facts;
+
 use crate::recording::{Event, View};
 use crate::script::{Input, Script};
 use crate::world::World;
@@ -10,6 +13,20 @@ pub const MAX_DURATION_MS: u64 = 600_000;
 
 /// How far [`Lab::next`] simulates ahead to find an event, in virtual ms.
 const LOOKAHEAD_MS: u64 = 5000;
+
+/// The counters of events that a lesson can wait for.
+const COUNTERS: [&str; 10] = [
+    "puts",
+    "deletes",
+    "gets",
+    "serializable gets",
+    "answers",
+    "confirmed puts",
+    "values read",
+    "errors",
+    "campaigns",
+    "dropped",
+];
 
 /// A simulated cluster that is determined by its script.
 pub struct Lab {
@@ -44,24 +61,19 @@ impl Lab {
         self.world.is_over
     }
 
-    /// Simulates the cluster up to a moment, in no more than `steps` steps. Returns whether that
-    /// moment was reached.
+    /// Simulates the cluster up to a moment, in no more than `steps` steps. Returns whether all
+    /// events of that millisecond have happened.
     pub fn advance(&mut self, until: u64, steps: u64) -> bool {
         let until = until.min(MAX_DURATION_MS);
         for _ in 0..steps {
             let input =
                 self.script.inputs.get(self.applied_inputs).filter(|input| input.at <= until);
-            if self.world.is_over || (input.is_none() && self.now() >= until) {
-                return true;
+            if self.world.step(input.map_or(until, |input| input.at)) {
+                continue;
             }
-            let stop = input.map_or(until, |input| input.at);
-            if !self.world.step(stop)
-                && let Some(input) =
-                    self.script.inputs.get(self.applied_inputs).filter(|i| i.at <= until)
-            {
-                self.world.act(&input.action);
-                self.applied_inputs += 1;
-            }
+            let Some(input) = input.filter(|_| !self.world.is_over) else { return true };
+            self.world.act(&input.action);
+            self.applied_inputs += 1;
         }
         false
     }
@@ -105,6 +117,19 @@ impl Lab {
     #[must_use]
     pub fn view(&self, at: f64) -> View {
         self.world.story.recording.view(at)
+    }
+
+    /// The facts for lessons at a simulated moment.
+    #[must_use]
+    pub fn facts(&self, at: f64) -> Facts {
+        let mut facts = live::facts(&self.view(at).scene);
+        let events = &self.events()[..self.events().partition_point(|event| event.at as f64 <= at)];
+        for counter in COUNTERS {
+            facts.set(counter, events.iter().filter(|it| it.counters.contains(&counter)).count());
+        }
+        facts.set("broken promises", u8::from(self.is_over()));
+        facts.set_if("broken rule", self.script.broken_rule(at as u64));
+        facts
     }
 
     /// The events so far, in order.

@@ -85,8 +85,8 @@ pub struct Event {
     pub text: String,
     /// The index of the event that caused this event.
     pub cause: Option<usize>,
-    /// The counter that this event increments, such as `puts`. Lessons wait for such counters.
-    pub counter: Option<&'static str>,
+    /// The counters that this event increments, such as `puts`. Lessons wait for such counters.
+    pub counters: Vec<&'static str>,
 }
 
 /// The kinds of events.

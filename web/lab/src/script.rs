@@ -9,7 +9,8 @@
 //!  title WORDS …                                 a title for that moment
 //!  crash M …   start M …   freeze M   thaw M
 //!  cut A B   slow A B   lossy A B   mend A B     faults of a link, in both directions
-//!  part A B …                                    separates these members from all others
+//!  isolate M                                     cuts all links of a member, and changes no other
+//!  part A B …                                    cuts these members off, and mends other links
 //!  heal                                          repairs all links
 //!  clock M PERCENT   disk M MS                   the speed of a clock, the duration of a sync
 //!  put M KEY=VALUE   del M KEY   get M KEY       requests of a client to a member
@@ -71,6 +72,8 @@ pub enum Action {
     Thaw(MemberId),
     /// Changes the link between two members, in both directions.
     Link(MemberId, MemberId, LinkCondition),
+    /// All links of this member are cut.
+    Isolate(MemberId),
     /// These members can reach each other, but no others.
     Part(Vec<MemberId>),
     /// All links work again.
@@ -197,11 +200,11 @@ impl Script {
         Ok(())
     }
 
-    /// The name of the rule that is broken at the moment to show.
+    /// The name of the rule that is broken at a moment.
     #[must_use]
-    pub fn broken_rule(&self) -> Option<&'static str> {
+    pub fn broken_rule(&self, at: u64) -> Option<&'static str> {
         let last = self.inputs.iter().rev().find_map(|input| match input.action {
-            Action::Break(rule) if input.at <= self.at => Some(rule),
+            Action::Break(rule) if input.at <= at => Some(rule),
             _ => None,
         });
         last.flatten().map(|rule| name_of(&RULES, rule))
@@ -209,7 +212,7 @@ impl Script {
 
     fn check(&self, action: &Action) -> Result<()> {
         let numbers = match action {
-            Action::Freeze(m) | Action::Thaw(m) => vec![*m],
+            Action::Freeze(m) | Action::Thaw(m) | Action::Isolate(m) => vec![*m],
             Action::Clock(m, _) | Action::Disk(m, _) | Action::Request(m, _) => vec![*m],
             Action::Link(a, b, _) if a == b => {
                 return Err("A link needs two members.".into());
@@ -255,6 +258,7 @@ impl Action {
             "freeze" => Self::Freeze(member(words.next())?),
             "thaw" => Self::Thaw(member(words.next())?),
             "heal" => Self::Heal,
+            "isolate" => Self::Isolate(member(words.next())?),
             "part" => Self::Part(members_in(&mut words)?),
             "clock" => {
                 let member = member(words.next())?;
@@ -310,6 +314,7 @@ impl fmt::Display for Action {
             Self::Link(a, b, condition) => {
                 write!(f, "{}+{a}+{b}", name_of(&LINK_CONDITIONS, *condition))
             }
+            Self::Isolate(m) => write!(f, "isolate+{m}"),
             Self::Part(side) => write_all(f, "part", side),
             Self::Heal => f.write_str("heal"),
             Self::Clock(m, percent) => write!(f, "clock+{m}+{percent}"),
@@ -428,10 +433,11 @@ mod tests {
     fn a_script_round_trips_through_a_link() {
         let text = "seed 7; members 5; 10 crash 1; 10 part 1 2; 20 cut 1 3; 20 heal\n 30 start 1 \
         2; 40 freeze 2; 41 thaw 2; 50 clock 3 150; 51 disk 4 200; 60 put 2 a/b%20%3D=ü%2B=1; 70 \
-        get 1 a; 71 read 1 a; 72 del 1 a; 80 break sync; 90 break nothing; at 1500";
+        get 1 a; 71 read 1 a; 72 del 1 a; 80 break sync; 90 break nothing; \
+        91 isolate 2; at 1500";
         let script = Script::parse(text).unwrap();
         assert_eq!((script.seed, script.members, script.at), (7, 5, 1500));
-        assert_eq!(script.inputs.len(), 15);
+        assert_eq!(script.inputs.len(), 16);
         assert_eq!(
             script.inputs[9].action,
             Action::Request(2, Operation::Put("a/b =".into(), "ü+=1".into()))
@@ -465,7 +471,7 @@ mod tests {
     #[test]
     fn a_rule_is_broken_only_between_its_actions() {
         let script = Script::parse("80 break sync; 90 break nothing").unwrap();
-        let rules = [79, 80, 90].map(|at| Script { at, ..script.clone() }.broken_rule());
+        let rules = [79, 80, 90].map(|at| script.broken_rule(at));
         assert_eq!(rules, [None, Some("sync"), None]);
     }
 

@@ -14,6 +14,7 @@ pub(crate) fn act(action: &Action, logs: &[&Log]) -> String {
         Action::Freeze(m) => format!("You freeze member {m}: it is suspended while time passes."),
         Action::Thaw(m) => format!("Member {m} resumes."),
         Action::Link(a, b, condition) => link(*a, *b, *condition),
+        Action::Isolate(m) => format!("You cut member {m} off from all others."),
         Action::Part(side) => format!("You cut {} off from all others.", members(side)),
         Action::Heal => "You restore all links.".into(),
         Action::Clock(m, 100) => format!("The clock of member {m} is correct again."),

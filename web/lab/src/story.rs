@@ -46,12 +46,12 @@ pub(crate) struct Story {
 
 impl Story {
     fn push(&mut self, at: u64, kind: Kind, cause: Option<usize>, text: String) -> usize {
-        self.recording.event(Event { at, kind, text, cause, counter: None })
+        self.recording.event(Event { at, kind, text, cause, counters: Vec::new() })
     }
 
     /// Makes an event increment a counter, such as `puts`. Lessons wait for such counters.
     fn count(&mut self, counter: &'static str, event: usize) {
-        self.recording.events[event].counter = Some(counter);
+        self.recording.events[event].counters.push(counter);
     }
 
     fn last(&self, subject: &Subject) -> Option<usize> {
@@ -103,6 +103,11 @@ impl Story {
         let text = sentences::answer(member, result);
         let event = self.push(at, Kind::Client, committed.or(request), text);
         self.count(if result.is_ok() { "answers" } else { "errors" }, event);
+        match result {
+            Ok(Response::Put(_)) => self.count("confirmed puts", event),
+            Ok(Response::Range(range)) if !range.kvs.is_empty() => self.count("values read", event),
+            _ => {}
+        }
     }
 
     /// Records a raft message, if it answers a request for a vote.
@@ -215,6 +220,9 @@ impl Story {
             _ => return,
         };
         let event = self.push(at, Kind::Election, cause, text);
+        if current.role == Role::Candidate {
+            self.count("campaigns", event);
+        }
         self.last.insert(subject, event);
     }
 
@@ -278,7 +286,6 @@ impl Story {
 
     pub(crate) fn broken(&mut self, at: u64, property: &str, details: &str) {
         let cause = self.last.values().copied().max();
-        let event = self.push(at, Kind::Broken, cause, sentences::broken(property, details));
-        self.count("broken promises", event);
+        self.push(at, Kind::Broken, cause, sentences::broken(property, details));
     }
 }

@@ -130,6 +130,13 @@ impl World {
                 self.link_faults.insert((*a.min(b), *a.max(b)), *condition);
                 self.apply_link_faults();
             }
+            Action::Isolate(member) => {
+                for other in (1..=self.names.len() as MemberId).filter(|other| other != member) {
+                    let link = (other.min(*member), other.max(*member));
+                    self.link_faults.insert(link, LinkCondition::Cut);
+                }
+                self.apply_link_faults();
+            }
             Action::Part(side) => {
                 let count = self.names.len() as MemberId;
                 let pairs = (1..=count).flat_map(|a| (a + 1..=count).map(move |b| (a, b)));

@@ -34,3 +34,8 @@ pub(crate) fn get_string(object: &JsValue, name: &str) -> Option<String> {
 pub(crate) fn error_text(error: &JsValue) -> String {
     get_string(error, "message").unwrap_or_else(|| format!("{error:?}"))
 }
+
+/// Sends an event to the window, which cannot fail.
+pub(crate) fn announce(name: &str) {
+    let _ = web_sys::Event::new(name).map(|event| leptos::prelude::window().dispatch_event(&event));
+}

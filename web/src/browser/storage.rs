@@ -14,7 +14,7 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{FileSystemDirectoryHandle, FileSystemRemoveOptions};
 
-use super::{js, locks, script};
+use super::{js, locks, script, visit};
 use crate::page::rules::plan::{Directories, Directory};
 
 const TOP: &str = "kvorum";
@@ -107,6 +107,7 @@ pub(crate) fn get_local(name: &str) -> Option<String> {
 /// Writes or removes an item of session storage, which lasts until the tab is closed.
 pub(crate) fn set_session(name: &str, text: Option<&str>) {
     let Some(storage) = window().session_storage().ok().flatten() else { return };
+    let name = &session_name(name);
     // Ignore a failure: it only means that the item is missing after a reload.
     let _ = match text {
         Some(text) => storage.set_item(name, text),
@@ -115,7 +116,13 @@ pub(crate) fn set_session(name: &str, text: Option<&str>) {
 }
 
 pub(crate) fn get_session(name: &str) -> Option<String> {
-    window().session_storage().ok().flatten()?.get_item(name).ok()?
+    window().session_storage().ok().flatten()?.get_item(&session_name(name)).ok()?
+}
+
+/// The name under which an item is stored. The frames of a tab share its session storage, so that
+/// of an embedded lesson ends with the name of its cluster.
+pub(crate) fn session_name(name: &str) -> String {
+    [name, visit::own_practice().unwrap_or_default()].concat()
 }
 
 /// Asks the browser not to evict this site's data.

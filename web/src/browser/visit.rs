@@ -100,20 +100,59 @@ pub(crate) fn address() -> Result<Address, String> {
     Address::parse(&js_sys::decode_uri_component(&query).map_or(query, String::from))
 }
 
-/// Whether the page is that of the practice cluster, which lessons may change unasked.
+/// The name of the page's cluster, if that is a practice cluster, which lessons may change unasked.
 ///
 /// The first answer stays, because a link can change the URL's fragment while the page goes on
 /// with the cluster that it was loaded for.
+fn practice() -> Option<&'static str> {
+    static NAME: OnceLock<Option<String>> = OnceLock::new();
+    NAME.get_or_init(|| address().ok().filter(Address::is_practice).map(|it| it.cluster)).as_deref()
+}
+
 pub(crate) fn is_practice() -> bool {
-    static IS_PRACTICE: OnceLock<bool> = OnceLock::new();
-    *IS_PRACTICE.get_or_init(|| address().is_ok_and(|address| address.is_practice()))
+    practice().is_some()
+}
+
+/// The name of the page's cluster, if that belongs to one embedded lesson.
+pub(crate) fn own_practice() -> Option<&'static str> {
+    practice().filter(|name| *name != address::PRACTICE_CLUSTER)
+}
+
+/// Whether a lesson goes on where it was. A frame cannot tell whether its page was reloaded.
+pub(crate) fn resumes_lesson() -> bool {
+    is_reload() || own_practice().is_some()
+}
+
+/// The index of this page among the frames of its parent, if it is in a frame.
+fn frame_index() -> Option<u32> {
+    let (own, parent) = (JsValue::from(window()), js::get(&window(), "parent"));
+    let count = js::get(&parent, "length").as_f64().unwrap_or_default() as u32;
+    let index = (0..count).find(|index| js::get(&parent, &index.to_string()) == own);
+    (parent != own).then_some(index.unwrap_or(count))
 }
 
 /// The relative URL of a lesson on the practice cluster, with this page's seed and looks.
 pub(crate) fn practice_url(lesson: &str) -> String {
     let url = format!("?{}&lesson={lesson}", address::PRACTICE);
     let keep = |url: String, name| address::with_parameter(&url, name, parameter(name).as_deref());
-    ["seed", "show", "theme"].into_iter().fold(url, keep)
+    ["seed", "theme"].into_iter().fold(url, keep)
+}
+
+/// The relative URL to which this page has to go for a lesson; `None` if it has the right cluster.
+pub(crate) fn url_for_lesson(lesson: &str) -> Option<String> {
+    let url = practice_url(lesson);
+    match frame_index() {
+        None => (!is_practice()).then_some(url),
+        Some(index) => own_practice().is_none().then(|| {
+            address::with_parameter(&url, "cluster", Some(&address::own_practice(lesson, index)))
+        }),
+    }
+}
+
+/// Loads the page again, with a parameter set or removed, and without its fragment.
+pub(crate) fn reopen_with(name: &str, value: Option<&str>) {
+    // Navigating fails only if the page is being closed.
+    let _ = window().location().replace(&address::with_parameter(&query(), name, value));
 }
 
 /// The target of all links to lessons. They share a tab, because only one can run their members.
@@ -121,9 +160,10 @@ pub(crate) const PRACTICE_TAB: &str = "kvorum-practice";
 
 /// Makes this tab the target of links to lessons, unless they would replace a cluster that matters.
 pub(crate) fn name_tab() {
-    if is_practice() || window().name().is_ok_and(|name| name == PRACTICE_TAB) {
+    let is_target = practice() == Some(address::PRACTICE_CLUSTER) && frame_index().is_none();
+    if is_target || window().name().is_ok_and(|name| name == PRACTICE_TAB) {
         // Without the name, a link opens one more tab.
-        let _ = window().set_name(if is_practice() { PRACTICE_TAB } else { "" });
+        let _ = window().set_name(if is_target { PRACTICE_TAB } else { "" });
     }
 }
 

@@ -7,6 +7,7 @@
 pub mod rules {
     pub mod glossary;
     pub mod lesson;
+    pub mod observations;
     pub mod request_kind;
 }
 

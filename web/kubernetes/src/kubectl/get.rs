@@ -76,6 +76,9 @@ impl Command<'_> {
                 self.parts.observations.borrow_mut().listed = names;
             }
             self.count(&format!("lists of {}", kind.resource().plural));
+            if !selected.is_empty() {
+                self.count(&format!("lists with {}", kind.resource().plural));
+            }
             objects.extend(selected);
         }
         Ok(objects)
@@ -101,6 +104,9 @@ impl Command<'_> {
             let result = self.api.get(&name).await;
             if name.kind == Kind::Deployment && matches!(result, Ok(_) | Err(Status::NotFound(_))) {
                 self.count("gets of deployments");
+                if name.namespace == "default" {
+                    self.count(&format!("gets of deployment {}", name.name));
+                }
             }
             if result.is_ok() {
                 self.count("objects found");

@@ -79,7 +79,7 @@ fn MemberActions(name: String) -> impl IntoView {
                 _ => view! {
                     <button type="button" on:click=act("crash")>"Crash"</button>
                     <button type="button" on:click=act("freeze")>"Freeze"</button>
-                    <button type="button" on:click=act("part")>"Cut off"</button>
+                    <button type="button" on:click=act("isolate")>"Cut off"</button>
                 }
                 .into_any(),
             }}

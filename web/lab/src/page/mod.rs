@@ -10,8 +10,6 @@ mod share;
 mod story;
 mod transport;
 
-use std::collections::BTreeMap;
-
 use leptos::ev::{self, KeyboardEvent, MouseEvent};
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -19,8 +17,7 @@ use web_sys::{Element, HtmlElement};
 
 use actions::Actions;
 use client::Client;
-use kvorum_web::cluster::rules::live;
-use kvorum_web::learn::rules::lesson::{Facts, Stage};
+use kvorum_web::learn::rules::lesson::Stage;
 use kvorum_web::parts::{
     Diagram, LessonPanel, Lessons, Logo, NavLinks, Part, follow, keep_lesson_in_address,
 };
@@ -28,10 +25,6 @@ use player::Player;
 use share::{Share, SharedMoment};
 use story::Story;
 use transport::Transport;
-
-/// The event counters that a lesson can wait for, such as the number of puts. They are listed so
-/// that each has the value 0 before its first event.
-const COUNTERS: [&str; 6] = ["puts", "deletes", "gets", "serializable gets", "answers", "errors"];
 
 /// Shows the Lab.
 pub fn start() {
@@ -69,7 +62,8 @@ fn LabPage() -> impl IntoView {
     document().set_title("Lab · Kvorum");
     let player = Player::open(&hash());
     provide_context(player);
-    let lessons = Lessons::new(Stage::Lab, facts(player), Signal::stored(true));
+    let facts = Memo::new(move |_| player.facts());
+    let lessons = Lessons::new(Stage::Lab, facts.into(), Signal::stored(true));
     lessons.set_executor(move |order| Box::pin(player.carry_out(order)));
     lessons.show_if_requested();
     keep_lesson_in_address(lessons);
@@ -116,28 +110,6 @@ fn InvalidScript(error: String) -> impl IntoView {
             </section>
         </main>
     }
-}
-
-/// The values that the conditions of lessons read, as of the moment that is shown.
-fn facts(player: Player) -> Signal<Facts> {
-    let event_count = player.event_count();
-    let counted = Memo::new(move |_| {
-        let mut counts = BTreeMap::from(COUNTERS.map(|name| (name, 0)));
-        player.events.with(|events| {
-            let events = events.iter().take(event_count.get());
-            events.filter_map(|event| event.counter).for_each(|counter| {
-                *counts.entry(counter).or_default() += 1;
-            });
-        });
-        counts
-    });
-    let facts = Memo::new(move |_| {
-        let mut facts = player.view.with(|view| live::facts(&view.scene));
-        counted.with(|counts| counts.iter().for_each(|(name, count)| facts.set(*name, count)));
-        facts.set("broken promises", u8::from(player.is_over.get()));
-        facts
-    });
-    facts.into()
 }
 
 #[component]

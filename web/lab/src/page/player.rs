@@ -6,6 +6,7 @@
 //!                    at      end         playing beyond the end continues the simulation
 //! ```
 
+use kvorum_web::learn::rules::lesson::Facts;
 use kvorum_web::parts::{Order, wait_until};
 use kvorum_web::parts::{now_ms, prefers_reduced_motion};
 use leptos::prelude::*;
@@ -44,6 +45,8 @@ pub(super) struct Player {
     pub(super) action_error: RwSignal<Option<String>>,
     /// The title and the time of the moment to which the opened link points, if any.
     pub(super) shared: RwSignal<Option<(String, u64)>>,
+    /// The number of times that the user has asked for the causes of an event.
+    pub(super) whys: RwSignal<u32>,
     /// The moment at which to pause.
     pause_at: StoredValue<Option<f64>>,
     /// The script before each action, for undo.
@@ -67,6 +70,7 @@ impl Player {
             is_over: RwSignal::default(),
             action_error: RwSignal::default(),
             shared: RwSignal::default(),
+            whys: RwSignal::default(),
             pause_at: StoredValue::default(),
             undo_stack: RwSignal::default(),
             frame_requested_at: StoredValue::default(),
@@ -174,6 +178,8 @@ impl Player {
 
     /// Returns the URL of this moment, and puts it in the address bar.
     pub(super) fn share_url(self) -> Option<String> {
+        // A link names whole milliseconds, so its author gets to see that moment, too.
+        self.seek(self.at.get_untracked().floor());
         let script = self.script()?;
         let location = window().location();
         let (origin, path) = (location.origin().ok()?, location.pathname().ok()?);
@@ -197,7 +203,15 @@ impl Player {
     /// The name of the rule that is broken at the moment that is shown. Tracks that moment.
     pub(super) fn broken_rule(self) -> &'static str {
         let at = self.at.get() as u64;
-        self.with_lab(|lab| lab.script(at).broken_rule()).flatten().unwrap_or("nothing")
+        self.with_lab(|lab| lab.script(at).broken_rule(at)).flatten().unwrap_or("nothing")
+    }
+
+    /// The facts for lessons at the moment that is shown. Tracks what is drawn.
+    pub(super) fn facts(self) -> Facts {
+        self.view.track();
+        let mut facts = self.with_lab(|lab| lab.facts(self.at.get_untracked())).unwrap_or_default();
+        facts.set("whys", self.whys.get());
+        facts
     }
 
     /// The title for links.

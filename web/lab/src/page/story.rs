@@ -56,7 +56,10 @@ fn Item(index: usize, event: Event, opened: RwSignal<Option<usize>>) -> impl Int
             player.seek(when);
         }
     };
-    let toggle = move |_| opened.set(Some(index).filter(|_| !is_open.get_untracked()));
+    let toggle = move |_| {
+        opened.set(Some(index).filter(|_| !is_open.get_untracked()));
+        player.whys.update(|whys| *whys += 1);
+    };
     let reasons = move || {
         player.events.with(|events| {
             let cause = |cause: usize| {

@@ -1,7 +1,6 @@
 //! The Lab's simulator, as a learner uses it.
 
 use kvorum_lab::{Lab, Script};
-use kvorum_web::cluster::rules::live;
 use kvorum_web::learn::rules::lesson::Facts;
 
 use crate::World;
@@ -13,6 +12,7 @@ const PLAY_MS: u64 = 4000;
 pub(crate) struct Simulation {
     lab: Lab,
     at: u64,
+    whys: u32,
 }
 
 impl Default for Simulation {
@@ -24,7 +24,7 @@ impl Default for Simulation {
 impl Simulation {
     fn open(script: &str) -> Self {
         let lab = Lab::new(Script::parse(script).unwrap());
-        let mut simulation = Self { at: lab.at(), lab };
+        let mut simulation = Self { at: lab.at(), lab, whys: 0 };
         simulation.run(0);
         simulation
     }
@@ -43,7 +43,7 @@ impl World for Simulation {
         "crash 2",
         "start 1",
         "freeze 3",
-        "part 1",
+        "isolate 1",
         "heal",
         "put 2 a=2",
         "members 2",
@@ -54,8 +54,8 @@ impl World for Simulation {
         "play",
         "crash 1; play",
         "freeze 1; play",
-        "start 1; play",
-        "part 1; put 1 a=1",
+        "why; start 1; play",
+        "isolate 1; put 1 a=1",
         "heal; play",
         "members 4; play",
         "members 5; play",
@@ -68,6 +68,7 @@ impl World for Simulation {
 
     fn act(&mut self, action: &str) -> bool {
         match action {
+            "why" => self.whys += 1,
             "play" => self.run(PLAY_MS),
             _ if action.starts_with("members") => *self = Self::open(action),
             _ if self.lab.act(self.at, action).is_ok() => self.run(ACTION_MS),
@@ -84,10 +85,8 @@ impl World for Simulation {
     }
 
     fn facts(&self) -> Facts {
-        let mut facts = live::facts(&self.lab.view(self.at as f64).scene);
-        let events = self.lab.events().iter().filter(|event| event.at <= self.at);
-        events.filter_map(|event| event.counter).for_each(|counter| facts.count(counter));
-        facts.set("broken promises", u8::from(self.lab.is_over()));
+        let mut facts = self.lab.facts(self.at as f64);
+        facts.set("whys", self.whys);
         facts
     }
 }

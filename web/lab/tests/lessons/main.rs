@@ -3,9 +3,10 @@
 //! In each step the learner acts at random, and then starts the step again. From there some
 //! ordinary move has to end the step, and nothing else may. Lessons in the Lab are played on its
 //! simulator, and the others on a sketch of the page. `tests/page/wander.test.mjs` plays them all
-//! in a browser, with fewer seeds.
+//! in a browser, with fewer seeds. [`near_misses`] has the wrong work that each step refuses.
 
 mod lab;
+mod near_misses;
 mod page;
 mod runs;
 
@@ -28,6 +29,8 @@ trait World: Default {
     fn act(&mut self, action: &str) -> bool;
     /// Brings back all members; with `resets_files`, also the node's first files.
     fn heal(&mut self, resets_files: bool);
+    /// Names the keys and locks that the lesson has facts about.
+    fn follow(&mut self, _keys: &[String]) {}
     /// Makes the faults of a step's `cluster:`.
     fn arrange(&mut self, cluster: &str);
     fn facts(&self) -> Facts;
@@ -84,13 +87,23 @@ impl<W: World> Learner<'_, W> {
     }
 
     fn make(&mut self, a_move: &str) {
-        let commands = &self.lesson.steps[self.progress.current_step].commands;
-        let lines = Vec::from_iter(commands.iter().map(|line| self.fill(line)));
+        let step = self.progress.current_step;
         for action in a_move.split("; ") {
             match action {
-                "try" => lines.iter().for_each(|line| self.act(line)),
+                "try" if self.progress.current_step == step => self.try_commands(),
+                "try" => {}
                 _ => self.act(action),
             }
+        }
+    }
+
+    /// Runs the commands that the step shows, and then those that it offers as a result.
+    fn try_commands(&mut self) {
+        let shown = |own: &Self| own.progress.commands(own.lesson, &own.world.facts());
+        let (step, first) = (self.progress.current_step, shown(self));
+        first.iter().for_each(|line| self.act(line));
+        if self.progress.current_step == step {
+            shown(self).iter().filter(|line| !first.contains(line)).for_each(|line| self.act(line));
         }
     }
 
@@ -109,34 +122,41 @@ impl<W: World> Learner<'_, W> {
 fn learner<W: World>(lesson: &Lesson) -> Learner<'_, W> {
     let (progress, world, story) = <_>::default();
     let mut learner = Learner::<W> { lesson, progress, world, story };
+    learner.world.follow(&lesson.keys());
     learner.world.heal(true);
     learner.guess();
     learner
 }
 
-/// For each step, the moves that end it for a learner who has made no detour.
-fn ways<W: World>(lesson: &Lesson) -> Vec<Vec<&'static str>> {
+/// A learner who has ended the first steps with these moves, and has started the next one again.
+fn learner_after<'l, W: World>(lesson: &'l Lesson, moves: &[&str]) -> Learner<'l, W> {
+    let mut learner = learner::<W>(lesson);
+    for earlier in moves {
+        learner.make(earlier);
+        learner.guess();
+    }
+    learner.return_to(moves.len(), moves);
+    learner
+}
+
+/// For each step, up to `count` moves that end it for a learner who has made no detour.
+fn ways<W: World>(lesson: &Lesson, count: usize) -> Vec<Vec<&'static str>> {
     let mut ways: Vec<Vec<&str>> = Vec::new();
     for (index, step) in lesson.steps.iter().enumerate() {
         let firsts = Vec::from_iter(ways.iter().map(|moves| moves[0]));
         let ends_it = |a_move: &&str| {
-            let mut learner = learner::<W>(lesson);
-            for earlier in &firsts {
-                learner.make(earlier);
-                learner.guess();
-            }
-            learner.return_to(index, &firsts);
+            let mut learner = learner_after::<W>(lesson, &firsts);
             learner.make(a_move);
             learner.progress.current_step == index + 1
         };
-        ways.push(W::MOVES.iter().copied().filter(ends_it).collect());
+        ways.push(W::MOVES.iter().copied().filter(ends_it).take(count).collect());
         assert!(!ways[index].is_empty(), "{}: no move ends `{}`", lesson.title, step.title);
     }
     ways
 }
 
 fn wander<W: World>(lesson: &Lesson) {
-    let ways = ways::<W>(lesson);
+    let ways = ways::<W>(lesson, usize::MAX);
     let firsts = Vec::from_iter(ways.iter().map(|moves| moves[0]));
     let commands = lesson.steps.iter().flat_map(|step| &step.commands).map(String::as_str);
     let detours = Vec::from_iter(commands.chain(W::ACTIONS.iter().copied()));
@@ -161,13 +181,21 @@ fn wander<W: World>(lesson: &Lesson) {
     }
 }
 
+/// Reads a file by its path in the repository.
+fn read(path: &str) -> String {
+    fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+/// The lessons and tasks of the list, with their names.
+fn listed() -> Vec<(String, Lesson)> {
+    let list = read("web/lessons/list.txt");
+    let parse = |name| Lesson::parse(&read(&format!("web/lessons/{name}.md"))).unwrap();
+    let names = list.lines().filter_map(|line| line.strip_suffix(".md"));
+    names.map(|name| (name.into(), parse(name))).collect()
+}
+
 fn lessons(stage: Stage) -> Vec<Lesson> {
-    let read = |file: &str| {
-        fs::read_to_string(format!("{}/../lessons/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap()
-    };
-    let list = read("list.txt");
-    let files = list.lines().filter(|line| line.ends_with(".md"));
-    let all = files.map(|file| Lesson::parse(&read(file)).unwrap());
+    let all = listed().into_iter().map(|(_, lesson)| lesson);
     let own = Vec::from_iter(all.filter(|lesson| lesson.stage == stage && !lesson.is_task));
     assert!(!own.is_empty());
     own

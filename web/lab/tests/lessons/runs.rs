@@ -55,3 +55,40 @@ fn disks_that_lose_synced_data_break_a_guarantee() {
     run(&mut lab, 10_000);
     assert!(lab.is_over(), "{}", story(&lab));
 }
+
+#[test]
+fn a_link_shows_what_its_author_saw_at_each_event() {
+    const END_MS: u64 = 5000;
+    for script in [
+        "seed 1",
+        "seed 7; 1800 put 2 a=1; 2000 crash 1; 2000 put 3 b=2; 3500 start 1",
+        "seed 3; members 5; 1900 isolate 2; 1900 part 1 2; 2000 put 1 a=1; 4000 heal",
+        "2500 break disk; 2500 put 1 a=1; 3000 crash 1 2 3; 3001 start 1 2 3",
+    ] {
+        // The author has played on, frame by frame, and goes back by the list of events.
+        let mut author = Lab::new(Script::parse(script).unwrap());
+        (0..=END_MS).step_by(7).for_each(|until| run(&mut author, until));
+        let mut moments = Vec::from_iter(author.events().iter().map(|event| event.at));
+        moments.dedup();
+        assert!(moments.len() > 3, "{script}");
+        for at in moments {
+            let link = open(&author.script(at).to_string());
+            let seen = author.events().partition_point(|event| event.at <= at);
+            assert_eq!(link.events(), &author.events()[..seen], "{script}; at {at}");
+            assert_eq!(link.view(at as f64), author.view(at as f64), "{script}; at {at}");
+        }
+    }
+}
+
+#[test]
+fn cutting_off_a_member_changes_no_other_link() {
+    let faults = |action: &str| {
+        let lab = open(&format!("members 4; 5 slow 3 4; 10 {action} 1; 20 {action} 2; at 30"));
+        let faults = lab.view(30.0).scene.faults.into_iter();
+        let names = faults.map(|it| format!("{}{} {:?}", it.between.0, it.between.1, it.kind));
+        Vec::from_iter(names).join(", ")
+    };
+    assert_eq!(faults("isolate"), "12 Cut, 13 Cut, 14 Cut, 23 Cut, 24 Cut, 34 Slow");
+    // Shared links have this action, so it keeps its meaning.
+    assert_eq!(faults("part"), "12 Cut, 23 Cut, 24 Cut");
+}

@@ -99,6 +99,20 @@ pub fn facts(scene: &Scene) -> Facts {
     let cut_off = || up().filter(votes).filter(|member| reached(member) == 1);
     facts.set("members cut off", cut_off().count());
     facts.set_if("member cut off", cut_off().next().map(|member| member.name.as_str()));
+    let is_away = |member: &&Member| {
+        let has_cut = scene.members.iter().any(|other| is_cut(member, other));
+        member.process_state != ProcessState::Up || has_cut && reached(member) == 1
+    };
+    let names = |members: Vec<&Member>| {
+        let names = Vec::from_iter(members.iter().map(|member| member.name.as_str()));
+        (!names.is_empty()).then(|| names.join(" "))
+    };
+    facts.set_if("members away", names(scene.members.iter().filter(is_away).collect()));
+    facts.set_if("member names", names(scene.members.iter().collect()));
+    let is_troubled = |other: &&Member| {
+        leader.is_some_and(|leader| scene.fault(&leader.name, &other.name).is_some())
+    };
+    facts.set("troubled links of the leader", scene.members.iter().filter(is_troubled).count());
     facts.set("members down", scene.members.len() - up().count());
     let frozen = scene.members.iter().filter(|member| member.process_state == ProcessState::Frozen);
     facts.set("frozen", frozen.count());

@@ -7,6 +7,7 @@ use crate::browser::visit;
 use crate::keys::rules::link::{self, Filters};
 use crate::keys::state::editor::{Editor, Pane};
 use crate::keys::state::list::Keys;
+use crate::learn::view::course::LESSON_BEGINS;
 use crate::page::rules::section::Section;
 use crate::reactive::effect;
 
@@ -21,7 +22,14 @@ pub(crate) fn connect(keys: Keys, editor: Editor, is_shown: Signal<bool>, is_kep
     };
     open();
     let listener = window_event_listener(ev::hashchange, move |_| open());
-    on_cleanup(move || listener.remove());
+    let on_lesson = window_event_listener_untyped(LESSON_BEGINS, move |_| {
+        set_filters(keys, Filters::default());
+        editor.pane.set(Pane::Tree);
+    });
+    on_cleanup(move || {
+        listener.remove();
+        on_lesson.remove();
+    });
     effect(move || {
         navigated.track();
         let key = editor.target().map(|(key, revision)| link::to(&key, revision));
@@ -33,14 +41,9 @@ pub(crate) fn connect(keys: Keys, editor: Editor, is_shown: Signal<bool>, is_kep
 }
 
 fn open_linked(keys: Keys, editor: Editor, hash: &str) {
-    let Some(Filters { prefix, search, revision, serializable }) = Filters::read(hash) else {
-        return;
-    };
-    keys.prefix.set(prefix);
-    keys.search.set(search);
-    keys.in_values.set(false);
-    keys.revision.set(revision.map_or_else(String::new, |revision| revision.to_string()));
-    keys.serializable.set(serializable);
+    let Some(filters) = Filters::read(hash) else { return };
+    let revision = filters.revision;
+    set_filters(keys, filters);
     match link::read(hash) {
         Some((key, at)) => {
             editor.followed.set_value(revision);
@@ -48,6 +51,14 @@ fn open_linked(keys: Keys, editor: Editor, hash: &str) {
         }
         None => editor.pane.set(Pane::Tree),
     }
+}
+
+fn set_filters(keys: Keys, Filters { prefix, search, revision, serializable }: Filters) {
+    keys.prefix.set(prefix);
+    keys.search.set(search);
+    keys.in_values.set(false);
+    keys.revision.set(revision.map_or_else(String::new, |revision| revision.to_string()));
+    keys.serializable.set(serializable);
 }
 
 fn filters(keys: Keys) -> Filters {

@@ -130,7 +130,7 @@ impl Keys {
         let request =
             RangeRequest { key: key.clone(), revision, serializable: true, ..<_>::default() };
         let listing_number = self.tasks.with_value(|tasks| tasks.listing_number);
-        self.connection.call(&Request::Range(request), TIMEOUTS, move |answer| {
+        self.connection.unobserved().call(&Request::Range(request), TIMEOUTS, move |answer| {
             if self.tasks.with_value(|tasks| tasks.listing_number) != listing_number {
                 return;
             }

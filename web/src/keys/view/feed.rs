@@ -9,6 +9,9 @@ use leptos::prelude::*;
 use crate::keys::rules::scope::Scope;
 use crate::keys::view::controls::{button, button_if, message};
 use crate::keys::view::panel::workbench;
+use crate::learn::rules::observations::Observations;
+use crate::learn::state::lesson_facts::LessonFacts;
+use crate::page::Page;
 use crate::page::rules::outcome::cancel_error;
 use crate::reactive::For;
 use crate::shared::rules::bytes;
@@ -23,7 +26,12 @@ pub(crate) fn feed() -> AnyView {
     // The number of events that have arrived while the list was paused.
     let missed = RwSignal::new(0);
     let watch = StoredValue::new_local(None::<WatchId>);
+    // A component test has no page.
+    let facts = use_context::<Page>().map(|page| page.lesson_facts);
+    let job = facts.map_or(0, LessonFacts::new_job);
+    let observe = move |add: &mut dyn FnMut(&mut Observations)| facts.map(|it| it.observe(add));
     let unwatch = move || {
+        observe(&mut |observations| observations.end(job));
         if let Some(watch) = watch.try_update_value(Option::take).flatten() {
             connection.unwatch(watch);
         }
@@ -31,7 +39,9 @@ pub(crate) fn feed() -> AnyView {
     // The revision at which a canceled watch goes on, and why it was canceled.
     let (next_revision, canceled) = (StoredValue::new(0), RwSignal::new(None::<String>));
     let on_message = move |response: WatchResponse| {
+        observe(&mut |observations| observations.reported(&response.events));
         if response.canceled {
+            observe(&mut |observations| observations.end(job));
             if response.compact_revision > 0 {
                 next_revision.set_value(0);
             }
@@ -62,7 +72,9 @@ pub(crate) fn feed() -> AnyView {
         unwatch();
         canceled.set(None);
         let scope = Scope { prefix: keys.prefix.get_untracked(), ..Scope::default() };
-        watch.set_value(connection.watch(scope.watch(next_revision.get_value()), on_message));
+        let create = scope.watch(next_revision.get_value());
+        observe(&mut |observations| observations.watch(job, &create));
+        watch.set_value(connection.watch(create, on_message));
     };
     let restart = move || {
         next_revision.set_value(0);

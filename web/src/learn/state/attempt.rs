@@ -10,6 +10,7 @@ use crate::learn::rules::lesson::{
 };
 use crate::learn::state::orders::{Order, wait_until};
 use crate::learn::view::course::Lessons;
+use crate::page::view::terminal;
 
 /// How often a preparation is tried. An election, or a learner that is still behind, fails one.
 const PREPARATIONS_MAX: u32 = 3;
@@ -33,12 +34,54 @@ pub(crate) struct Attempt {
     pub(crate) lesson: StoredValue<Lesson>,
     pub(crate) progress: RwSignal<LessonProgress>,
     pub(crate) status: RwSignal<Status>,
+    /// Why the step or the task has begun again after a reload.
+    pub(crate) lost_by_reload: RwSignal<Option<&'static str>>,
 }
 
 impl Attempt {
     pub(crate) fn new(lessons: Lessons, lesson: Lesson, progress: LessonProgress) -> Self {
         let (progress, status) = (RwSignal::new(progress), RwSignal::new(Status::Starting));
-        Self { lessons, lesson: StoredValue::new(lesson), progress, status }
+        let (lesson, lost_by_reload) = (StoredValue::new(lesson), RwSignal::default());
+        Self { lessons, lesson, progress, status, lost_by_reload }
+    }
+
+    /// Whether the members and the model have started. Until then, the facts would complete steps
+    /// such as "crash two members".
+    pub(crate) fn has_started(self) -> bool {
+        let has_model = !self.lesson.read_value().needs_kubernetes
+            || ["ready", "failed"].contains(&self.lessons.facts.read().get("API server"));
+        has_model && self.lessons.knows_keys.get() && self.lessons.is_settled.get()
+    }
+
+    /// Goes on where the learner was before a reload, or else begins the step again, and says so.
+    pub(crate) fn resume(self) {
+        self.status.set(Status::Preparing);
+        spawn_local(async move {
+            let result = self.bring_back().await;
+            if self.status.try_set(Status::Ready).is_none()
+                && let Err(why) = result
+            {
+                self.start_again();
+                self.lost_by_reload.set(Some(why));
+            }
+        });
+    }
+
+    async fn bring_back(self) -> Result<(), &'static str> {
+        const FAILED: &str = "The cluster has not come back as it was before the reload";
+        wait_until("", || self.has_ended() || self.has_started()).await.or(Err(FAILED))?;
+        if self.lesson.try_with_value(Lesson::uses_files).ok_or(FAILED)?
+            && terminal::has_lost_files()
+        {
+            return Err("The terminal’s files were too large to outlast the reload");
+        }
+        let faults = untrack(|| self.with(LessonProgress::faults_to_resume))?;
+        if !faults.is_empty() {
+            self.order(Order::Arrange(faults)).await.or(Err(FAILED))?;
+        }
+        let facts = self.lessons.facts.get_untracked();
+        self.progress.try_update(|progress| progress.resume(&facts));
+        Ok(())
     }
 
     /// Looks at the progress with the latest facts, and tracks both.
@@ -52,6 +95,7 @@ impl Attempt {
             return;
         }
         self.status.set(Status::Preparing);
+        self.lost_by_reload.set(None);
         self.progress.update(|progress| progress.start_again(&self.lesson.read_value()));
         spawn_local(async move {
             let mut result = self.prepare().await;
@@ -131,7 +175,7 @@ impl Attempt {
         self.progress.try_with_untracked(|progress| progress.with_saved(&facts)).unwrap_or(facts)
     }
 
-    fn keep(self, name: &str, value: &str) {
+    pub(crate) fn keep(self, name: &str, value: &str) {
         self.progress.try_update(|progress| progress.keep(name, value));
     }
 }

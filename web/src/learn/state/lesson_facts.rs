@@ -1,27 +1,24 @@
-//! Collects facts for lessons: the keys that a lesson mentions, and counts of the user's requests.
+//! Collects facts for lessons: the keys that a lesson mentions, and what the user runs.
 
 use std::time::Duration;
 
-use litemap::LiteMap;
-
-use api::kv::{KeyValue, RangeRequest};
+use api::kv::RangeRequest;
+use api::lease::LeaseTimeToLiveRequest;
 use api::session::{Request, Response};
-use api::watch::{EventType, WatchCreateRequest, WatchResponse};
+use api::watch::{WatchCreateRequest, WatchResponse};
 use client::WatchId;
 use leptos::prelude::*;
 
 use crate::browser::{storage, visit};
-use crate::cluster::rules::live;
 use crate::learn::rules::lesson::Facts;
+use crate::learn::rules::observations::{JobId, Observations};
 use crate::page::state::connection::{Connection, TIMEOUTS};
 
 /// The lesson facts that the page collects itself; the others come from the members' status
 /// reports. Copies share the same state.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct LessonFacts {
-    keys: RwSignal<LiteMap<Vec<u8>, KeyValue>>,
-    /// How many requests of each kind were made from this page.
-    request_counts: RwSignal<Facts>,
+    observations: RwSignal<Observations>,
     /// What the model of Kubernetes has told, while it runs.
     of_model: RwSignal<Facts>,
     /// The number of watched keys that have not been read yet.
@@ -31,53 +28,63 @@ pub(crate) struct LessonFacts {
     watches: StoredValue<Vec<WatchId>>,
     /// Incremented for each lesson, so that answers about the keys of an older one are ignored.
     lesson: StoredValue<u64>,
+    last_job: StoredValue<JobId>,
+    /// Whether the page is being left. That stops its members, which is not the learner's doing.
+    is_leaving: RwSignal<bool>,
 }
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The key in session storage under which the counts outlast a reload.
+/// The key in session storage under which the observations outlast a reload.
 const STORAGE_KEY: &str = "kvorum/lesson-counts";
 
 impl LessonFacts {
     pub(crate) fn new() -> Self {
-        let saved = storage::get_session(STORAGE_KEY).filter(|_| visit::is_reload());
+        let facts = Self::default();
+        let saved = storage::get_session(STORAGE_KEY).filter(|_| visit::resumes_lesson());
         let saved = saved.and_then(|saved| serde_json::from_str(&saved).ok());
-        let request_counts = RwSignal::<Facts>::new(saved.unwrap_or_default());
+        facts.observations.write().kept = saved.unwrap_or_default();
         drop(window_event_listener_untyped("pagehide", move |_| {
-            let counts = serde_json::to_string(&request_counts.get_untracked()).ok();
-            storage::set_session(STORAGE_KEY, counts.as_deref());
+            facts.is_leaving.set(true);
+            let kept = serde_json::to_string(&facts.observations.read_untracked().kept).ok();
+            storage::set_session(STORAGE_KEY, kept.as_deref());
         }));
-        drop(window_event_listener_untyped("restored", move |_| {
-            request_counts.update(|counts| counts.count("cluster restores"));
-        }));
-        Self {
-            keys: Default::default(),
-            request_counts,
-            of_model: Default::default(),
-            unread_keys: Default::default(),
-            watched: Default::default(),
-            watches: Default::default(),
-            lesson: Default::default(),
-        }
+        drop(window_event_listener_untyped("pageshow", move |_| facts.is_leaving.set(false)));
+        drop(window_event_listener_untyped("restored", move |_| facts.count("cluster restores")));
+        facts
     }
 
     pub(crate) fn count(self, kind: &str) {
-        self.request_counts.update(|counts| counts.count(kind));
+        self.observe(&mut |observations| observations.kept.count(kind));
+    }
+
+    /// Adds an observation, if this is a cluster on which lessons run.
+    pub(crate) fn observe(self, add: &mut dyn FnMut(&mut Observations)) {
+        if visit::is_practice() {
+            self.observations.try_update(add);
+        }
+    }
+
+    /// Numbers a command or a pane, which may watch or take a lock.
+    pub(crate) fn new_job(self) -> JobId {
+        self.last_job.update_value(|last| *last = last.wrapping_add(1));
+        self.last_job.get_value()
     }
 
     pub(crate) fn set_of_model(self, json: &str) {
         self.of_model.set(serde_json::from_str(json).unwrap_or_default());
     }
 
-    /// Whether the facts about these keys are known.
+    /// Whether the facts are valid, and include those about these keys.
     pub(crate) fn has_read(self, keys: &[String]) -> bool {
-        self.unread_keys.get() == 0 && *self.watched.read() == keys.join(" ")
+        self.unread_keys.get() == 0
+            && *self.watched.read() == keys.join(" ")
+            && !self.is_leaving.get()
     }
 
     pub(crate) fn add_to(self, facts: &mut Facts) {
-        facts.extend(&self.request_counts.read());
+        self.observations.read().add_to(facts);
         facts.extend(&self.of_model.read());
-        self.keys.with(|keys| keys.values().for_each(|kv| live::add_key(facts, kv)));
     }
 
     /// Replaces the set of watched keys.
@@ -85,43 +92,55 @@ impl LessonFacts {
         for watch in self.watches.try_update_value(std::mem::take).unwrap_or_default() {
             connection.unwatch(watch);
         }
-        self.keys.update(LiteMap::clear);
+        self.observe(&mut |observations| {
+            observations.follow(&keys);
+            if let Some(cluster) = connection.cluster.get_untracked() {
+                observations.set_cluster(&cluster.to_string());
+            }
+        });
         self.unread_keys.set(keys.len());
         self.watched.set(keys.join(" "));
         self.lesson.update_value(|lesson| *lesson += 1);
         for key in keys {
-            self.watch_key(connection, key.into_bytes(), self.lesson.get_value());
+            self.watch_key(connection.unobserved(), key, self.lesson.get_value());
         }
     }
 
-    fn watch_key(self, connection: Connection, key: Vec<u8>, lesson: u64) {
-        let range = RangeRequest { key: key.clone().into(), ..RangeRequest::default() };
+    fn watch_key(self, connection: Connection, name: String, lesson: u64) {
+        let range = RangeRequest { key: name.clone().into(), ..RangeRequest::default() };
         connection.call(&Request::Range(range), TIMEOUTS, move |answer| {
             if self.lesson.get_value() != lesson {
                 return;
             }
-            let Ok(Response::Range(found)) = answer.result else {
-                connection.after(RETRY_DELAY, move || self.watch_key(connection, key, lesson));
+            let Ok(Response::Range(mut found)) = answer.result else {
+                connection.after(RETRY_DELAY, move || self.watch_key(connection, name, lesson));
                 return;
             };
-            let start_revision = found.header.revision + 1;
-            self.keys.update(|keys| {
-                keys.extend(found.kvs.into_iter().map(|kv| (kv.key.to_vec(), kv)));
+            let lease = self.observations.write().set_key(&name, found.kvs.pop());
+            self.ask_for_lease(connection, name.clone(), lease);
+            let (key, start_revision) = (name.clone().into(), found.header.revision + 1);
+            let create = WatchCreateRequest { key, start_revision, ..<_>::default() };
+            let watch = connection.watch(create, move |response: WatchResponse| {
+                for event in response.events {
+                    let lease = self.observations.write().change_key(&name, event);
+                    self.ask_for_lease(connection, name.clone(), lease);
+                }
             });
-            let create = WatchCreateRequest { key: key.into(), start_revision, ..<_>::default() };
-            let watch = connection.watch(create, move |response| self.key_changed(response));
             self.watches.update_value(|watches| watches.extend(watch));
             self.unread_keys.update(|unread| *unread -= 1);
         });
     }
 
-    fn key_changed(self, response: WatchResponse) {
-        self.keys.update(|keys| {
-            for event in response.events {
-                match event.kind() {
-                    EventType::Put => drop(keys.insert(event.kv.key.to_vec(), event.kv)),
-                    EventType::Delete => drop(keys.remove(&*event.kv.key)),
-                }
+    /// Finds out whether a key has gone with its lease, or without it.
+    fn ask_for_lease(self, connection: Connection, name: String, lease: Option<i64>) {
+        let Some(id) = lease else { return };
+        let request = LeaseTimeToLiveRequest { id, keys: false }.into();
+        connection.call(&request, TIMEOUTS, move |answer| match answer.result {
+            Ok(Response::LeaseTimeToLive(it)) => {
+                self.observations.write().set_end(&name, id, it.ttl < 0);
+            }
+            _ => {
+                connection.after(RETRY_DELAY, move || self.ask_for_lease(connection, name, lease));
             }
         });
     }

@@ -32,9 +32,16 @@ pub(crate) fn open(page: Page, scene: RwSignal<Scene>) -> Lessons {
     let facts = Signal::derive(move || facts(page, scene));
     let is_settled = Signal::derive(move || {
         let is_starting = |name: &String| page.roster.card(name).state == State::Waiting;
-        let facts = facts.read();
+        let runs = |name: &&String| {
+            page.roster.card(name).state.runs()
+                && page.roster.is_voter(name)
+                && !page.experiments.is_frozen(name)
+        };
+        let (facts, names) = (facts.read(), page.roster.names());
         page.connection.has_leader.get()
-            && !page.roster.names().iter().any(is_starting)
+            && !names.iter().any(is_starting)
+            && page.hosting.pending_locks.get() == 0
+            && facts.get("running").parse().unwrap_or(0) >= names.iter().filter(runs).count()
             && facts.get("leader") != "none"
             && facts.get("majority") == "yes"
     });
@@ -87,6 +94,10 @@ fn facts(page: Page, scene: RwSignal<Scene>) -> Facts {
     for (name, _) in &roster {
         let id = page.roster.raft_id_of(name).map(|id| format!("{id:x}"));
         facts.set_if(format!("id of {name}"), id);
+    }
+    page.connection.reroutes.track();
+    if let Some(Route::Local(name)) = page.connection.route() {
+        facts.set("serving member", name);
     }
     let initial = page.address().initial;
     facts.set(IN_OTHER_TABS, initial.iter().filter(|name| runs_in_other_tab(page, name)).count());
@@ -226,7 +237,7 @@ impl Executor {
     }
 
     async fn run(self, line: String) -> Result<String, String> {
-        let ports = Ports::new(self.page, self.page.connection.of_login());
+        let ports = Ports::new(self.page, self.page.connection.of_login().unobserved());
         let serve = Closure::<dyn Fn(MessagePort)>::new(move |port| ports.serve(port));
         let job = js::object(&[("line", line.into()), ("serve", serve.into_js_value())]);
         Ok(script::call(SCRIPT, "run", job).await?.as_string().unwrap_or_default())
@@ -263,7 +274,10 @@ impl Executor {
                 return wait_until("the links", || self.fact("members cut off") != "0").await;
             }
             _ => match fault.strip_prefix("down ") {
-                Some(names) => names.split(' ').map(String::from).collect(),
+                Some(names) => {
+                    let named = |name: &String| names.split(' ').any(|other| other == name);
+                    others.into_iter().chain([leader]).filter(named).collect()
+                }
                 None => return Err(format!("`{fault}` is not a fault; see lessons/README.md")),
             },
         };

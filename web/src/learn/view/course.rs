@@ -5,7 +5,7 @@ use std::rc::Rc;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use crate::browser::{self, storage, visit};
+use crate::browser::{self, js, storage, visit};
 use crate::learn::rules::lesson::{Facts, Lesson, LessonProgress, Stage};
 use crate::learn::state::orders::{Order, Work};
 use crate::page::rules::section::Section;
@@ -19,6 +19,9 @@ const FINISHED_STORAGE_KEY: &str = "kvorum/lessons";
 
 /// The key in session storage of the open lesson and its progress, for a reload.
 const OPEN_STORAGE_KEY: &str = "kvorum/lesson";
+
+/// The event on the window when a lesson or a task begins.
+pub(crate) const LESSON_BEGINS: &str = "lesson-begins";
 
 type Executor = Rc<dyn Fn(Order) -> Work>;
 
@@ -85,18 +88,16 @@ impl Lessons {
         self.executor.get_value().expect("the page has set an executor")(order).await
     }
 
-    /// Goes on with the lesson that was open before a reload. Otherwise shows the lessons if the
-    /// page's address contains `lesson` or `lesson=NAME`.
+    /// Shows the lessons if the page's address contains `lesson` or `lesson=NAME`. After a reload,
+    /// that lesson goes on.
     pub fn show_if_requested(self) {
-        let saved = storage::get_session(OPEN_STORAGE_KEY).filter(|_| visit::is_reload());
+        let name = visit::parameter("lesson");
+        let saved = storage::get_session(OPEN_STORAGE_KEY).filter(|_| visit::resumes_lesson());
         storage::set_session(OPEN_STORAGE_KEY, saved.as_deref());
         let saved = saved.and_then(|saved| serde_json::from_str::<(String, _)>(&saved).ok());
-        if let Some((file, progress)) = saved {
-            // The Lab's cluster begins anew, and so does its lesson.
-            self.resumed.set_value(Some(progress).filter(|_| self.stage == Stage::Live));
-            return self.show(file.strip_suffix(".md"));
-        }
-        match visit::parameter("lesson").as_deref() {
+        let saved = saved.filter(|(file, _)| file.strip_suffix(".md") == name.as_deref());
+        self.resumed.set_value(saved.map(|(_, progress)| progress));
+        match name.as_deref() {
             Some("") if self.stage == Stage::Lab => self.show(None),
             None | Some("") => {}
             name => self.show(name),
@@ -144,6 +145,17 @@ impl Lessons {
         self.shown.set(false);
         self.open.set(None);
         storage::set_session(OPEN_STORAGE_KEY, None);
+    }
+
+    /// Takes over the progress from before a reload. Without any, the lesson begins, and the
+    /// section *Keys* leaves the filters of an earlier one.
+    pub(crate) fn take_resumed(self, lesson: &Lesson) -> Option<LessonProgress> {
+        let resumed = self.resumed.try_update_value(Option::take).flatten();
+        let resumed = resumed.filter(|saved| saved.current_step <= lesson.steps.len());
+        if resumed.is_none() {
+            js::announce(LESSON_BEGINS);
+        }
+        resumed
     }
 
     /// Keeps the progress of the open lesson for a reload.
@@ -197,7 +209,7 @@ impl Lessons {
         for line in list.lines().map(str::trim).filter(|line| !line.is_empty()) {
             match line.strip_prefix("# ") {
                 Some(title) => chapters.push((title.to_owned(), files.len())),
-                None => files.push(line.into()),
+                None => files.push(line.replace(".txt", ".md")),
             }
         }
         self.chapters.set(chapters);
@@ -220,6 +232,12 @@ fn read_finished() -> Vec<String> {
     storage::get_local(FINISHED_STORAGE_KEY).unwrap_or_default().lines().map(String::from).collect()
 }
 
+/// Reads `NAME.md`, or else `NAME.txt`: generators such as mdBook publish no files of Markdown.
 async fn read_lesson(file: &str) -> Result<Lesson, String> {
-    Lesson::parse(&browser::text::read(&format!("lessons/{file}")).await?)
+    let path = format!("lessons/{file}");
+    let text = match browser::text::read(&path).await {
+        Ok(text) => text,
+        Err(why) => browser::text::read(&path.replace(".md", ".txt")).await.or(Err(why))?,
+    };
+    Lesson::parse(&text)
 }

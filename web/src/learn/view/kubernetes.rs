@@ -18,7 +18,7 @@ const SCRIPT: &str = "assets/kubernetes.js";
 #[component]
 pub(crate) fn Kubernetes(lessons: Lessons) -> impl IntoView {
     let (page, node) = (page(), NodeRef::<html::Div>::new());
-    let ports = Ports::new(page, connection());
+    let ports = Ports::new(page, connection().unobserved());
     let serve = Closure::<dyn Fn(MessagePort)>::new(move |port| ports.serve(port)).into_js_value();
     let tell = Closure::<dyn Fn(String)>::new(move |facts: String| {
         page.lesson_facts.set_of_model(&facts);

@@ -36,6 +36,10 @@ pub fn LessonPanel(lessons: Lessons) -> impl IntoView {
                     _ if lessons.stage == Stage::Live && !visit::is_practice() => {
                         view! { <ListHeader lessons/><PracticeLink lessons/> }.into_any()
                     }
+                    Some(lesson) if lesson.stage != lessons.stage => {
+                        visit::reopen_with("lab", (lesson.stage == Stage::Lab).then_some(""));
+                        ().into_any()
+                    }
                     Some(lesson) if lesson.is_task => {
                         view! { <TaskView lessons lesson/> }.into_any()
                     }
@@ -99,6 +103,15 @@ pub(crate) fn status_line(attempt: Attempt) -> impl IntoView {
         Status::Ready => String::new(),
     };
     view! { <p class="waiting" role="status">{text}</p> }
+}
+
+/// Says that a reload has made this `thing` begin again.
+pub(crate) fn reload_note(attempt: Attempt, thing: &'static str) -> impl IntoView {
+    let note = move |why| {
+        let text = format!("{why}, so {thing} begins again.");
+        view! { <p class="begun-again" role="status">{text}</p> }
+    };
+    move || attempt.lost_by_reload.get().map(note)
 }
 
 /// An item of a checklist.

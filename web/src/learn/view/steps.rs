@@ -2,8 +2,9 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use wasm_bindgen::JsValue;
+use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::spawn_local;
+use web_sys::HtmlElement;
 
 use crate::browser::script;
 use crate::learn::rules::lesson::{Guess, Lesson, LessonProgress, Step};
@@ -11,7 +12,9 @@ use crate::learn::state::attempt::{Attempt, Status};
 use crate::learn::state::orders::Order;
 use crate::learn::view::course::Lessons;
 use crate::learn::view::highlight;
-use crate::learn::view::lessons::{CloseButton, mark, next_button, paragraphs, prose, status_line};
+use crate::learn::view::lessons::{
+    CloseButton, mark, next_button, paragraphs, prose, reload_note, status_line,
+};
 use crate::reactive::{Show, effect, memo};
 use crate::shared::view::command::Command;
 
@@ -22,15 +25,17 @@ pub(crate) fn LessonView(
     lesson: Lesson,
     step_index: RwSignal<usize>,
 ) -> impl IntoView {
-    let resumed = lessons.resumed.try_update_value(Option::take).flatten();
-    let resumed = resumed.filter(|saved| saved.current_step <= lesson.steps.len());
+    let resumed = lessons.take_resumed(&lesson);
     let Lesson { title, intro, steps, .. } = lesson.clone();
-    let uses_files = lesson.needs_kubernetes || steps.iter().any(|step| step.shows_manifest);
-    if uses_files && resumed.is_none() {
+    if lesson.uses_files() && resumed.is_none() {
         // An unfinished task leaves a broken manifest. The terminal reports a missing module.
         spawn_local(async move { drop(lessons.order(Order::ResetFiles).await) });
     }
+    let goes_on = resumed.as_ref().is_some_and(|saved| saved.current_step < steps.len());
     let attempt = Attempt::new(lessons, lesson, resumed.unwrap_or_default());
+    if goes_on {
+        attempt.resume();
+    }
     follow_facts(attempt);
     let count = steps.len();
     let current = memo(move || attempt.progress.read().current_step);
@@ -55,6 +60,7 @@ pub(crate) fn LessonView(
             <h2 id="lesson-title" tabindex="-1">{title}</h2>
             <CloseButton lessons/>
         </header>
+        {reload_note(attempt, "this step")}
         <div class="intro" hidden=move || { current.get() > 0 && !shows_all.get() }>
             {paragraphs(&intro)}
         </div>
@@ -85,23 +91,21 @@ pub(crate) fn LessonView(
 
 /// Completes steps as the facts change, and saves the progress for a reload.
 fn follow_facts(attempt: Attempt) {
-    let Attempt { lessons, lesson, progress, status } = attempt;
+    let Attempt { lessons, lesson, progress, status, lost_by_reload } = attempt;
     effect(move || lessons.save(&progress.read()));
     effect(move || {
         let (facts, knows_keys) = (lessons.facts.get(), lessons.knows_keys.get());
-        // While the members start, the facts would complete steps such as "crash two members".
-        let has_model = !lesson.read_value().needs_kubernetes
-            || ["ready", "failed"].contains(&facts.get("API server"));
         match status.get() {
-            Status::Starting if knows_keys && has_model && lessons.is_settled.get() => {
-                status.set(Status::Ready);
-            }
+            Status::Starting if attempt.has_started() => status.set(Status::Ready),
             Status::Ready if knows_keys => {}
             _ => return,
         }
         let mut advanced = progress.get();
         advanced.advance(&lesson.read_value(), &facts);
-        if advanced != progress.get_untracked() {
+        if advanced.current_step != progress.read_untracked().current_step {
+            lost_by_reload.set(None);
+        }
+        if advanced != *progress.read_untracked() {
             progress.set(advanced);
         }
     });
@@ -136,14 +140,11 @@ fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
     };
     let step = StoredValue::new(step);
     // The texts are memoized, so they are redrawn only when a fact in them changes.
-    let with_facts = move |select: fn(&Step) -> &Vec<String>| {
-        memo(move || {
+    let filled = move |select: fn(&Step) -> &Vec<String>| {
+        let texts = memo(move || {
             let fill = |text: &String| attempt.with(|p, _, facts| p.fill(step_index, text, facts));
             select(&step.read_value()).iter().map(fill).collect::<Vec<_>>()
-        })
-    };
-    let filled = move |select: fn(&Step) -> &Vec<String>| {
-        let texts = with_facts(select);
+        });
         move || paragraphs(&texts.read())
     };
     let guess = step.read_value().guess.clone();
@@ -155,7 +156,7 @@ fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
         }
         StepState::Current => {
             highlight::controls(&step.read_value().text);
-            let commands = with_facts(|step| &step.commands);
+            let commands = memo(move || attempt.with(LessonProgress::commands));
             view! {
                 {filled(|step| &step.text)}
                 <Checklist attempt/>
@@ -198,11 +199,30 @@ fn StepItem(step_index: usize, step: Step, attempt: Attempt) -> impl IntoView {
 fn Checklist(attempt: Attempt) -> impl IntoView {
     let marks = memo(move || attempt.with(LessonProgress::marks));
     let hint = memo(move || attempt.with(LessonProgress::hint));
+    let has_begun = StoredValue::new(false);
+    effect(move || {
+        // A hint that is there from the start must not push the last explanation out of view.
+        if hint.read().is_some() && has_begun.get_value() {
+            request_animation_frame(scroll_to_hint);
+        }
+        has_begun.set_value(true);
+    });
     let items =
         move || marks.read().iter().map(|one| mark(one.is_reached, &one.label, "")).collect_view();
     view! {
         <ul class="goals" aria-label="The step waits for">{items}</ul>
         {move || hint.get().map(|hint| view! { <p class="near-miss">{prose(&hint)}</p> })}
+    }
+}
+
+/// Scrolls the panel, and not a page that embeds it, until the hint is in view.
+fn scroll_to_hint() {
+    let find = |selector| document().query_selector(selector).ok()??.dyn_into::<HtmlElement>().ok();
+    if let [Some(panel), Some(step), Some(hint)] =
+        [".lessons", "[data-step=now]", ".near-miss"].map(find)
+    {
+        let bottom = step.offset_top() + hint.offset_top() + hint.offset_height();
+        panel.set_scroll_top(panel.scroll_top().max(bottom - panel.client_height()));
     }
 }
 

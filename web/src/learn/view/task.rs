@@ -5,19 +5,26 @@ use std::time::Duration;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use crate::browser::{time, visit};
-use crate::learn::rules::lesson::{Lesson, LessonProgress, Mark};
+use crate::browser::visit;
+use crate::learn::rules::lesson::{Facts, Lesson, LessonProgress, Mark};
 use crate::learn::state::attempt::{Attempt, Status};
 use crate::learn::view::course::Lessons;
-use crate::learn::view::lessons::{CloseButton, mark, next_button, paragraphs, status_line};
+use crate::learn::view::lessons::{
+    CloseButton, mark, next_button, paragraphs, reload_note, status_line,
+};
 use crate::page::view::terminal::TerminalInput;
 use crate::reactive::{Show, effect};
 use crate::shared::rules::text::{clock, minutes};
+use crate::shared::view::confirm::ConfirmButton;
 use crate::shared::view::focus;
 
 /// The parameter of the address with the number of the task's variant.
 const SEED: &str = "seed";
 const SEEDS: f64 = 10_000.0;
+/// The names under which the progress keeps the clock: its start in ms since 1970, and the seconds
+/// after which the task was passed.
+const STARTED: &str = "clock started";
+const STOPPED: &str = "clock stopped";
 const TICK: Duration = Duration::from_millis(250);
 
 #[component]
@@ -41,9 +48,9 @@ pub(crate) fn TaskView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
             <button type="button" class="quiet again" on:click=move |_| seed.notify()>
                 "Start again"
             </button>
-            <button type="button" class="quiet" on:click=move |_| seed.set(random())>
-                "Other details"
-            </button>
+            <ConfirmButton name="Another variant" is_quiet=true
+                question=Some("Discard your work, and start the clock again?".to_owned())
+                confirmed=move || seed.set(random())/>
             <button type="button" class="quiet" on:click=move |_| lessons.list()>
                 "All lessons"
             </button>
@@ -54,11 +61,15 @@ pub(crate) fn TaskView(lessons: Lessons, lesson: Lesson) -> impl IntoView {
 /// One try of a task, from the preparation of the cluster on.
 #[component]
 fn Variant(lessons: Lessons, lesson: Lesson, seed: u32) -> impl IntoView {
-    let progress = LessonProgress::with_seed(&lesson, seed);
+    let resumed = lessons.take_resumed(&lesson);
+    let goes_on = resumed.is_some();
+    let progress = resumed.unwrap_or_else(|| LessonProgress::with_seed(&lesson, seed));
     let attempt = Attempt::new(lessons, lesson, progress);
-    untrack(|| attempt.start_again());
+    untrack(|| if goes_on { attempt.resume() } else { attempt.start_again() });
+    effect(move || lessons.save(&attempt.progress.read()));
     let is_ready = move || attempt.status.get() == Status::Ready;
     view! {
+        {reload_note(attempt, "the task, with its files and its clock,")}
         {status_line(attempt)}
         <Show when=is_ready><Sheet attempt/></Show>
     }
@@ -69,6 +80,12 @@ fn Variant(lessons: Lessons, lesson: Lesson, seed: u32) -> impl IntoView {
 fn Sheet(attempt: Attempt) -> impl IntoView {
     let lessons = attempt.lessons;
     attempt.progress.update(|progress| progress.begin(&lessons.facts.read_untracked()));
+    effect(move || {
+        let facts = lessons.facts.get();
+        if lessons.knows_keys.get() {
+            attempt.progress.update(|progress| progress.begin(&facts));
+        }
+    });
     let lesson = attempt.lesson.get_value();
     let filled = |texts: &[String]| -> Vec<String> {
         let fill = |text: &String| untrack(|| attempt.with(|p, _, facts| p.fill(0, text, facts)));
@@ -79,14 +96,7 @@ fn Sheet(attempt: Attempt) -> impl IntoView {
     let (marks, is_checking) = (RwSignal::new(None::<Vec<Mark>>), RwSignal::new(false));
     let is_passed =
         move || marks.read().as_ref().is_some_and(|all| all.iter().all(|m| m.is_reached));
-    let (started, seconds) = (time::now_ms(), RwSignal::new(0));
-    let tick = move || {
-        if !untrack(is_passed) {
-            seconds.set(((time::now_ms() - started) / 1000.0) as u32);
-        }
-    };
-    let timer = set_interval_with_handle(tick, TICK).ok();
-    on_cleanup(move || timer.iter().for_each(IntervalHandle::clear));
+    let seconds = run_clock(attempt);
     let allowed = lesson.minutes.unwrap_or_default() * 60;
     let check = move |_| {
         if is_checking.get_untracked() {
@@ -99,6 +109,7 @@ fn Sheet(attempt: Attempt) -> impl IntoView {
             is_checking.set(false);
             marks.set(Some(found));
             if let (true, Some(open)) = (untrack(is_passed), lessons.open.get_untracked()) {
+                attempt.keep(STOPPED, &seconds.get_untracked().to_string());
                 lessons.finish(open);
             }
             set_timeout(show_verdict, Duration::ZERO);
@@ -135,6 +146,27 @@ fn Sheet(attempt: Attempt) -> impl IntoView {
             {result}
         </div>
     }
+}
+
+/// The seconds that the task has taken. The clock goes on after a reload.
+fn run_clock(attempt: Attempt) -> RwSignal<u32> {
+    let kept = move |name| {
+        let kept = attempt.progress.read_untracked().with_saved(&Facts::default());
+        kept.get(name).parse::<i64>().ok()
+    };
+    let now = || js_sys::Date::now() as i64;
+    if kept(STARTED).is_none() || attempt.lost_by_reload.get_untracked().is_some() {
+        attempt.keep(STARTED, &now().to_string());
+        attempt.keep(STOPPED, "");
+    }
+    let elapsed = move || {
+        let running = (now() - kept(STARTED).unwrap_or_default()) / 1000;
+        kept(STOPPED).unwrap_or(running).max(0) as u32
+    };
+    let seconds = RwSignal::new(elapsed());
+    let timer = set_interval_with_handle(move || seconds.set(elapsed()), TICK).ok();
+    on_cleanup(move || timer.iter().for_each(IntervalHandle::clear));
+    seconds
 }
 
 /// Scrolls the verdict to the top of the panel, so that the checks below it are in sight, too.

@@ -26,7 +26,16 @@ pub const PRACTICE: &str = "cluster=~practice&hub=none";
 
 /// The name of that cluster. No other cluster can have it, or the data that is stored under it,
 /// because their names have no `~`.
-const PRACTICE_CLUSTER: &str = "~practice";
+pub const PRACTICE_CLUSTER: &str = "~practice";
+
+/// The beginning of the name of a practice cluster that belongs to one embedded lesson.
+const OWN_PRACTICE: &str = "~practice-";
+
+/// The name of the practice cluster of a lesson in the frame with this index.
+pub fn own_practice(lesson: &str, frame: u32) -> String {
+    let lesson = lesson.chars().filter(char::is_ascii_alphanumeric).take(NAME_CHARS / 2);
+    format!("{OWN_PRACTICE}{}-{frame}", String::from_iter(lesson))
+}
 
 /// A query, with its `?`, in which a parameter is set or removed. The others stay as they are.
 pub fn with_parameter(query: &str, name: &str, value: Option<&str>) -> String {
@@ -75,6 +84,10 @@ impl Address {
         for pair in query.trim_start_matches('?').split(['&', '#']) {
             match pair.split_once('=') {
                 Some(("cluster", PRACTICE_CLUSTER)) => address.cluster = PRACTICE_CLUSTER.into(),
+                Some(("cluster", name)) if name.starts_with(OWN_PRACTICE) => {
+                    validate_name("cluster", &name.replacen('~', "-", 1))?;
+                    address.cluster = name.into();
+                }
                 Some(("cluster", name)) => address.cluster = validate_name("cluster", name)?,
                 Some(("member", name)) => address.member = Some(validate_name("member", name)?),
                 Some(("members", names)) => address.initial = member_names(names)?,
@@ -100,9 +113,9 @@ impl Address {
         }
     }
 
-    /// Whether this is the cluster of [`PRACTICE`].
+    /// Whether this is the cluster of [`PRACTICE`], or that of an embedded lesson.
     pub fn is_practice(&self) -> bool {
-        self.cluster == PRACTICE_CLUSTER
+        self.cluster.starts_with(PRACTICE_CLUSTER)
     }
 
     /// Whether a member is not an initial one, and joins the cluster.
@@ -379,6 +392,11 @@ mod tests {
         assert!(validate_name("cluster", PRACTICE_CLUSTER).is_err());
         assert!(!parse("?cluster=practice&hub=none").is_practice());
         assert_eq!(parse("?cluster=~practice"), parse(PRACTICE));
+        let own = parse(&format!("?hub=https://a.example&cluster={}", own_practice("a/b", 2)));
+        assert!(own.is_practice() && own.hub.is_none() && own.cluster == "~practice-ab-2");
+        for name in ["~practice2", "~practice-a/b", "~practice-~"] {
+            assert!(Address::parse(&format!("?cluster={name}")).is_err(), "{name}");
+        }
     }
 
     #[test]

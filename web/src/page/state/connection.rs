@@ -52,6 +52,8 @@ struct PendingCall {
     sent_ms: f64,
     /// The kind that lessons count.
     kind: &'static str,
+    /// The request, if lessons look at it.
+    observed: Option<Request>,
     /// Whether the call ends with the login.
     is_of_login: bool,
     on_answer: OnAnswer,
@@ -107,6 +109,14 @@ pub(crate) trait Carrier {
     /// Runs when a request of this kind is answered.
     fn answered(&self, _kind: &'static str, _result: &Result<Response, Error>) {}
 
+    /// Whether lessons run on this cluster.
+    fn has_lessons(&self) -> bool {
+        false
+    }
+
+    /// Runs when a request of the learner is answered, on a cluster with lessons.
+    fn observe(&self, _request: &Request, _result: &Result<Response, Error>) {}
+
     /// Runs after the caller has handled its answer.
     fn settle(&self) {}
 
@@ -150,6 +160,8 @@ pub(crate) struct Connection {
     pub(crate) last_sent: RwSignal<Option<Sent>>,
     /// Who sends the requests of this handle, if they are drawn.
     sender: Option<&'static str>,
+    /// Whether lessons take the requests of this handle for the learner's.
+    pub(crate) is_observed: bool,
     pub(crate) login: Login,
     /// The number of the login to which this handle is tied, if any.
     tied_to: Option<u32>,
@@ -169,6 +181,7 @@ impl Connection {
             command: RwSignal::default(),
             last_sent: RwSignal::default(),
             sender: None,
+            is_observed: true,
             login: Login::default(),
             tied_to: None,
         }
@@ -182,6 +195,11 @@ impl Connection {
     /// A handle whose requests are drawn, with this name as their sender.
     pub(crate) fn drawn_as(self, sender: &'static str) -> Self {
         Self { sender: Some(sender), ..self }
+    }
+
+    /// A handle for requests that the learner has not asked for.
+    pub(crate) fn unobserved(self) -> Self {
+        Self { is_observed: false, ..self }
     }
 
     /// Whether the login to which this handle is tied has ended.
@@ -288,6 +306,7 @@ impl Connection {
     ) -> Option<CallId> {
         let (kind, is_of_login) = (request_kind::name(request), self.tied_to.is_some());
         let on_answer = self.drawn(request, self.route(), Box::new(on_answer));
+        let observed = (self.is_observed && self.carrier().has_lessons()).then(|| request.clone());
         self.start(|r, now| {
             // A member of this page times its requests out itself, and the page sees it end. So a
             // late answer only means that the device is slow.
@@ -299,7 +318,7 @@ impl Connection {
             let call = r.client.call_as(now, user, request, timeouts);
             r.calls.insert(
                 call,
-                PendingCall { sent_ms: time::now_ms(), kind, is_of_login, on_answer },
+                PendingCall { sent_ms: time::now_ms(), kind, observed, is_of_login, on_answer },
             );
             call
         })
@@ -531,8 +550,11 @@ impl Connection {
                     Ok(_) => {}
                     Err(error) => self.check_login(error),
                 }
-                if let Some(PendingCall { sent_ms, kind, on_answer, .. }) = call {
+                if let Some(PendingCall { sent_ms, kind, observed, on_answer, .. }) = call {
                     self.carrier().answered(kind, &result);
+                    if let Some(request) = observed {
+                        self.carrier().observe(&request, &result);
+                    }
                     on_answer(Answer { result, millis: time::now_ms() - sent_ms });
                     self.carrier().settle();
                 }

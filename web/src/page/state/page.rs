@@ -8,7 +8,7 @@ use litemap::LiteMap;
 use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::channel::Channel;
-use crate::browser::{offline, visit};
+use crate::browser::{build, offline, visit};
 use crate::cluster::rules::card;
 use crate::cluster::state::{experiments, roster};
 use crate::data::state::{archive, quota};
@@ -124,8 +124,12 @@ impl Page {
             page.start_members();
         }
         // A service worker would also cache the pages of a server or a hub on the same host.
-        if source == Source::Static && !page.address().is_without_hub {
-            spawn_local(offline::install());
+        if source == Source::Static {
+            spawn_local(async move {
+                if !page.address().is_without_hub || build::source().await == Source::Static {
+                    offline::install().await;
+                }
+            });
         }
         page
     }

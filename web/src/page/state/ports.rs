@@ -4,10 +4,12 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
+use std::time::Duration;
 
-use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
+use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage, WatchCall};
+use api::watch::WatchRequest;
 use api::{Error, Message};
-use client::Timeouts;
+use client::{StreamId, Timeouts};
 use leptos::prelude::*;
 use litemap::LiteMap;
 use web_sys::{MessageChannel, MessagePort};
@@ -16,11 +18,13 @@ use crate::branch::rules::branch;
 use crate::browser::port::Port;
 use crate::browser::time;
 use crate::browser::worker::ToWorker;
+use crate::learn::rules::observations::JobId;
+use crate::learn::rules::request_kind;
 use crate::page::Page;
 use crate::page::rules::address::{Address, DEFAULT_CLUSTER};
 use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
-use crate::page::state::connection::{self, Connection, TIMEOUTS};
+use crate::page::state::connection::{self, Carrier as _, Connection, TIMEOUTS};
 
 /// The first number of a session with a particular member. The page's own client counts from 1.
 const FIRST_MEMBER_SESSION: u64 = 1 << 48;
@@ -31,17 +35,35 @@ const LONG_TIMEOUTS: Timeouts = Timeouts { total: 60 * 60 * 1000, ..TIMEOUTS };
 /// How often the answer of a particular member is looked for.
 const POLL_MS: u32 = 20;
 
+/// The time in which a client resumes the watches of a stream that was lost.
+const RESUME_TIME: Duration = Duration::from_secs(2);
+
 /// The sessions that clients have with a particular member. Copies share the same state.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct MemberSessions {
     ports: StoredValue<LiteMap<u64, Port>, LocalStorage>,
     opened: StoredValue<u64>,
+    /// The last call of each session, until it is answered, if lessons look at it.
+    calls: StoredValue<LiteMap<u64, Call>>,
 }
 
 impl MemberSessions {
     /// The port of a session that [`Ports::serve_by`] has opened.
     pub(crate) fn port(self, session: u64) -> Option<Port> {
         self.ports.with_value(|ports| ports.get(&session).cloned())
+    }
+
+    /// Tells the lessons of a member's answer in such a session.
+    pub(crate) fn answered(self, page: Page, session: u64, body: &[u8]) {
+        let call = self.calls.read_value().get(&session).cloned();
+        if let Some(Call { id, request, .. }) = call
+            && let Ok(ServerMessage::Response(answer)) = ServerMessage::decode(body)
+            && answer.id == id
+        {
+            self.calls.write_value().remove(&session);
+            page.answered(request_kind::name(&request), &answer.result);
+            page.observe(&request, &answer.result);
+        }
     }
 }
 
@@ -63,11 +85,13 @@ impl Ports {
         if self.page.source == Source::Branch {
             return self.serve(port);
         }
-        let MemberSessions { ports, opened } = self.page.member_sessions;
+        let MemberSessions { ports, opened, calls } = self.page.member_sessions;
         opened.update_value(|opened| *opened += 1);
         let session = FIRST_MEMBER_SESSION + opened.get_value();
+        let job = self.page.lesson_facts.new_job();
         Port::open(port, move |port, body| {
             let Some(message) = self.decode_as_user(&body) else { return };
+            self.observe(job, &message);
             let runs = untrack(|| self.page.roster.lifecycle(&name))
                 .is_some_and(|state| state.is_serving());
             ports.update_value(|ports| drop(ports.insert(session, port.clone())));
@@ -79,13 +103,12 @@ impl Ports {
                 let answer = Answer { id: call.id, result: Err(error) };
                 return port.send(&ServerMessage::Response(answer).encode_to_vec());
             }
-            match message {
-                ClientMessage::Request(Call { request: Request::Range(ref range), .. })
-                    if range.serializable =>
-                {
-                    self.page.lesson_facts.count("serializable gets");
+            match &message {
+                ClientMessage::Request(call) if self.page.has_lessons() => {
+                    calls.write_value().insert(session, call.clone());
                 }
                 ClientMessage::End(_) => {
+                    calls.write_value().remove(&session);
                     ports.update_value(|ports| drop(ports.remove(&session)));
                     port.close();
                 }
@@ -152,10 +175,52 @@ impl Ports {
         Some(message)
     }
 
+    /// Tells the lessons of the watches and locks that a command of the learner begins and ends.
+    fn observe(self, job: JobId, message: &ClientMessage) {
+        if self.connection.is_observed {
+            self.page.lesson_facts.observe(&mut |observations| match message {
+                ClientMessage::Request(call) => observations.sent(job, &call.request),
+                ClientMessage::Watch(WatchCall {
+                    request: WatchRequest::Create(create), ..
+                }) => {
+                    observations.watch(job, create);
+                }
+                ClientMessage::End(_) => observations.end(job),
+                _ => {}
+            });
+        }
+    }
+
+    /// Opens a stream of watches for a port. A client whose stream is lost ends the port, and
+    /// resumes on a new one, so its watches count as running for a moment longer.
+    fn open_stream(self, port: Port, job: Rc<Cell<JobId>>) -> Option<StreamId> {
+        let facts = self.page.lesson_facts;
+        self.connection.open_stream(move |result| {
+            let message = match result {
+                Ok(response) => {
+                    if self.connection.is_observed {
+                        facts.observe(&mut |observations| observations.reported(&response.events));
+                    }
+                    ServerMessage::Watch(response)
+                }
+                Err(error) => {
+                    let lost = job.replace(facts.new_job());
+                    set_timeout(move || facts.observe(&mut |it| it.end(lost)), RESUME_TIME);
+                    ServerMessage::Lost(error)
+                }
+            };
+            port.send(&message.encode_to_vec());
+        })
+    }
+
     /// Answers on this port as a member would.
     pub(crate) fn serve(self, port: MessagePort) {
-        let mut stream = None;
-        Port::open(port, move |port, body| match self.decode_as_user(&body) {
+        let (mut stream, job) = (None, Rc::new(Cell::new(self.page.lesson_facts.new_job())));
+        let observed = job.clone();
+        let decode = move |body: &[u8]| {
+            self.decode_as_user(body).inspect(|message| self.observe(observed.get(), message))
+        };
+        Port::open(port, move |port, body| match decode(&body) {
             Some(ClientMessage::Request(call)) => {
                 let (port, id) = (port.clone(), call.id);
                 let reply = move |result| {
@@ -172,16 +237,7 @@ impl Ports {
                 }
             }
             Some(ClientMessage::Watch(call)) => {
-                stream = stream.or_else(|| {
-                    let port = port.clone();
-                    self.connection.open_stream(move |result| {
-                        let message = match result {
-                            Ok(response) => ServerMessage::Watch(response),
-                            Err(error) => ServerMessage::Lost(error),
-                        };
-                        port.send(&message.encode_to_vec());
-                    })
-                });
+                stream = stream.or_else(|| self.open_stream(port.clone(), job.clone()));
                 if let Some(stream) = stream {
                     self.connection.send_on_stream(stream, call);
                 }

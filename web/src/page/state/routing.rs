@@ -5,13 +5,13 @@ use std::time::Duration;
 use api::Error;
 use api::frame::Frame;
 use api::report::Role;
-use api::session::Response;
+use api::session::{Request, Response};
 use client::Input;
 use leptos::prelude::*;
 use litemap::LiteMap;
 
-use crate::browser::time;
 use crate::browser::worker::ToWorker;
+use crate::browser::{time, visit};
 use crate::learn::rules::request_kind;
 use crate::page::rules::alarm;
 use crate::page::rules::lifecycle::Lifecycle;
@@ -88,7 +88,10 @@ impl Page {
     pub(crate) fn member_answered(self, name: &str, session: u64, body: &[u8]) {
         let route = Route::Local(name.into());
         match self.member_sessions.port(session) {
-            Some(port) => port.send(body),
+            Some(port) => {
+                self.member_sessions.answered(self, session, body);
+                port.send(body);
+            }
             None => self.connection.handle_answer(&route, Input::Message { session, body }),
         }
     }
@@ -110,6 +113,14 @@ impl Carrier for Page {
             self.alarms.refresh_soon();
         }
         self.lesson_facts.count(request_kind::counter(kind, result));
+    }
+
+    fn has_lessons(&self) -> bool {
+        visit::is_practice()
+    }
+
+    fn observe(&self, request: &Request, result: &Result<Response, Error>) {
+        self.lesson_facts.observe(&mut |observations| observations.answered(request, result));
     }
 
     /// Chooses the route again, because that does not switch while a call is pending.

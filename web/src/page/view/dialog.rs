@@ -7,6 +7,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::spawn_local;
 
+use crate::browser::js::announce;
 use crate::browser::visit;
 use crate::page::Page;
 use crate::page::rules::rebind::{self, Rebind};
@@ -104,11 +105,6 @@ impl RebindPrompt {
         self.restores.update(|count| *count += 1);
         announce("restored");
     }
-}
-
-/// Sends an event to `manifest.js` and the lessons, which cannot fail.
-fn announce(name: &str) {
-    let _ = web_sys::Event::new(name).map(|event| window().dispatch_event(&event));
 }
 
 #[component]

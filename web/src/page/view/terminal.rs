@@ -28,8 +28,9 @@ const OTHER_FILES_KEY: &str = "kvorum/terminal-other-files";
 const PRACTICE_KEY: &str = "kvorum/terminal-practice";
 
 /// Exchanges the terminal's saved files when a tab enters or leaves the practice cluster, whose
-/// tasks delete files unasked.
+/// tasks delete files unasked, and tells the terminal where they are.
 pub(crate) fn keep_practice_files_apart() {
+    js::assign(&window(), &[("kvorumTerminalFiles", storage::session_name(FILES_KEY).into())]);
     let is_practice = visit::is_practice();
     if is_practice != storage::get_session(PRACTICE_KEY).is_some() {
         let (files, other) =
@@ -40,6 +41,11 @@ pub(crate) fn keep_practice_files_apart() {
         storage::set_session(FILES_KEY, other.as_deref());
         storage::set_session(PRACTICE_KEY, is_practice.then_some("yes"));
     }
+}
+
+/// Whether some of the terminal's files were not saved: see web/terminal/src/saved.rs.
+pub(crate) fn has_lost_files() -> bool {
+    storage::get_session(FILES_KEY).is_some_and(|saved| saved.starts_with("partial\n"))
 }
 
 /// Whether the page's address requests only the terminal.
@@ -181,7 +187,14 @@ fn describe(page: Page, backup: Option<OpenedBackup>, description: &JsValue) {
     };
     let url = (!is_url_of_another_cluster).then(|| server_url(page));
     let hosted: js_sys::Array = page.hosting.hosted().into_iter().map(JsValue::from).collect();
+    let stopped = page
+        .roster
+        .names()
+        .into_iter()
+        .filter(|name| page.roster.is_voter(name) && !page.roster.card(name).state.runs());
     let properties = [
+        ("hasLeader", page.connection.has_leader.get().into()),
+        ("stopped", stopped.map(JsValue::from).collect::<js_sys::Array>().into()),
         ("url", url.into()),
         ("isServer", (page.source == Source::Server).into()),
         ("isInBrowser", (page.source == Source::Branch || page.roster.is_in_browser()).into()),

@@ -75,7 +75,8 @@ pub(super) const PACKAGED: &[Need] =
 const SLOW: &str = "tests/slow.txt";
 
 /// The files of the long test `lessons`, which the other long tests leave out.
-const LESSONS: [&str; 2] = ["page/tasks.test.mjs", "page/wander.test.mjs"];
+const LESSONS: [&str; 3] =
+    ["page/near_misses.test.mjs", "page/tasks.test.mjs", "page/wander.test.mjs"];
 
 /// All steps. They begin in this order, the longest first, so that all jobs end together.
 pub(crate) const STEPS: &[Step] = &[

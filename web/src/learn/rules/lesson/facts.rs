@@ -25,8 +25,31 @@ impl From<Facts> for Vec<(String, String)> {
 /// The value of an unknown fact, or of something that does not exist.
 pub(super) const NONE: &str = "none";
 
-/// Prefixes of facts about single keys: `value KEY`, `version KEY` and so on.
-const KEY_FACT_PREFIXES: [&str; 5] = ["value ", "version ", "created ", "changed ", "lease "];
+/// Prefixes of facts about single keys and locks: `value KEY`, `holder of NAME` and so on.
+const KEY_FACT_PREFIXES: [&str; 19] = [
+    "value ",
+    "version ",
+    "created ",
+    "changed ",
+    "lease ",
+    "last values of ",
+    "end of ",
+    "watched ",
+    "reported ",
+    "reads of ",
+    "old reads of ",
+    "old revision of ",
+    "stale reads of ",
+    "compacted reads of ",
+    "swaps of ",
+    "refused swaps of ",
+    "holder of ",
+    "waiters of ",
+    "handovers of ",
+];
+
+/// The facts that name members. Their values look like numbers, but count nothing.
+const MEMBER_FACTS: [&str; 4] = ["leader", "serving member", "member cut off", "members away"];
 
 /// The key that a fact is about.
 pub(super) fn key_of(fact: &str) -> Option<&str> {
@@ -59,6 +82,22 @@ impl Facts {
     /// Adds all facts of another set, which replace existing ones.
     pub fn extend(&mut self, other: &Self) {
         self.0.extend(other.0.clone());
+    }
+
+    /// Takes out of these facts what has changed from `last` to `now`, so that comparisons with
+    /// them come out as they did.
+    pub(super) fn shift(&mut self, last: &Self, now: &Self) {
+        for name in last.0.keys().chain(now.0.keys().filter(|name| !last.0.contains_key(*name))) {
+            let values = [&*self, last, now].map(|facts| facts.get(name));
+            match values.map(number) {
+                _ if values[1] == values[2] => {}
+                _ if values[0] == values[1] => self.set(name, now.get(name)),
+                [Some(own), Some(last), Some(now)] if !MEMBER_FACTS.contains(&&**name) => {
+                    self.set(name, own.wrapping_add(now.wrapping_sub(last)));
+                }
+                _ => {}
+            }
+        }
     }
 
     /// Replaces `{names}` in a text by their values. A name begins with a letter or a digit, so the
@@ -112,7 +151,8 @@ struct Clause {
     fact: String,
     comparison: Comparison,
     /// The operand: a value, which may contain `{fact}` placeholders, or `before` (the fact's value
-    /// when the step began), optionally with an increment as in `before + 2`.
+    /// when the step began), optionally with an increment as in `before + 2`. `{leader before}` is
+    /// the value of another fact when the step began.
     operand: String,
 }
 
@@ -172,6 +212,10 @@ impl Clause {
     }
 
     fn resolve_operand(&self, before: &Facts, now: &Facts) -> String {
+        if let Some(fact) = self.operand.strip_prefix('{').and_then(|o| o.strip_suffix(" before}"))
+        {
+            return before.get(fact).to_owned();
+        }
         let Some(increment) = self.operand.strip_prefix("before") else {
             return now.fill(&self.operand);
         };
@@ -215,6 +259,7 @@ mod tests {
             "puts > before",
             "puts >= before + 1",
             "leader = {leader}",
+            "puts = {leader before}",
             "value a/b = x = y",
             "value c = none",
             "leader = 1 or leader = 2 and puts = 1",

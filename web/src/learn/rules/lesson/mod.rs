@@ -62,6 +62,8 @@ pub struct Step {
     pub text: Vec<String>,
     /// Commands that the user can run from here, without the word `etcdctl`.
     pub commands: Vec<String>,
+    /// Further commands, each of which is shown while its condition holds.
+    pub offers: Vec<(Condition, String)>,
     /// Whether the step shows the editor of etcd's manifest.
     pub shows_manifest: bool,
     /// A question before the task.
@@ -97,6 +99,8 @@ pub struct Goal {
     pub label: String,
     /// What the check of a task says if the goal is not reached.
     pub advice: String,
+    /// Whether the other goals count only what is done while this one is reached.
+    pub is_premise: bool,
 }
 
 /// One thing that the page does to start a step again.
@@ -123,11 +127,17 @@ pub struct Guess {
 }
 
 impl Lesson {
-    /// The keys that the lesson uses in its conditions and texts.
+    /// Whether the lesson works with the terminal's files.
+    pub fn uses_files(&self) -> bool {
+        self.is_task || self.needs_kubernetes || self.steps.iter().any(|step| step.shows_manifest)
+    }
+
+    /// The keys and locks that the lesson uses in its conditions and texts.
     pub fn keys(&self) -> Vec<String> {
         let names = self.steps.iter().flat_map(|step| {
             let goals = step.until.iter().map(|goal| &goal.condition);
-            let conditions = goals.chain(step.hints.iter().map(|(condition, _)| condition));
+            let others = step.hints.iter().chain(&step.offers);
+            let conditions = goals.chain(others.map(|(condition, _)| condition));
             let kept = step.keep.iter().map(|(_, fact)| fact.as_str());
             conditions.flat_map(Condition::facts).chain(kept)
         });

@@ -62,14 +62,20 @@ impl Lesson {
         let mut parts = parts(value).into_iter();
         let first = parts.next().unwrap_or_default();
         match name {
-            "until" => step.until.push(Goal {
+            "until" | "while" => step.until.push(Goal {
                 condition: Condition::parse(&first)?,
                 label: parts.next().unwrap_or(first),
                 advice: parts.next().unwrap_or_default(),
+                is_premise: name == "while",
             }),
             "hint" => {
                 let text = parts.next().ok_or("write `hint: CONDITION | TEXT`")?;
                 step.hints.push((Condition::parse(&first)?, text));
+            }
+            "offer" => {
+                let (_, line) =
+                    value.split_once('|').ok_or("write `offer: CONDITION | COMMAND`")?;
+                step.offers.push((Condition::parse(&first)?, line.trim().into()));
             }
             "try" => step.commands.push(value.into()),
             "show" if value == "manifest" => step.shows_manifest = true,
@@ -147,7 +153,7 @@ impl Lesson {
         }
         for step in &self.steps {
             let title = &step.title;
-            if step.until.is_empty() {
+            if step.until.iter().all(|goal| goal.is_premise) {
                 return Err(format!("the step `{title}` never ends; give it an `until:`"));
             }
             if step.guess.as_ref().is_some_and(|g| g.answers.len() < 2 || g.right.is_empty()) {
@@ -215,6 +221,7 @@ Press **Crash**.
             ("keep: old = term", "kept: old", "line 14: a step has no `kept`"),
             ("keep: old = term", "again: Crash it", "line 14: `again` names the title of an"),
             ("keep: old = term", "hint: term = 1", "line 14: write `hint: CONDITION | TEXT`"),
+            ("keep: old = term", "offer: term = 1", "line 14: write `offer: CONDITION | COMMAND`"),
             ("right: {leader}\n", "", "needs two answers or more"),
             ("# Kill the leader\nstage: live\n", "", "begins with `# Title`"),
             ("until: leader != before\nuntil: leader != none\n", "", "never ends"),

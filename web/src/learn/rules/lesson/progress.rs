@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::facts::NONE;
-use super::{Facts, Guess, Lesson, Stage};
+use super::{Facts, Goal, Guess, Lesson, Stage};
 
 /// The hint of all steps that need a majority, while there is none.
 const NO_MAJORITY: &str = "No majority of the members works together now, so nothing can be \
@@ -19,10 +19,10 @@ pub struct LessonProgress {
     pub first_unread: usize,
     /// The chosen answer to the question of each step.
     chosen: Vec<Option<String>>,
-    /// The facts at the beginning of the current step, once they are known. They are not saved,
-    /// because a reload changes facts, such as the leader, that the learner is to change.
-    #[serde(skip)]
+    /// The facts at the beginning of the current step, once they are known.
     before: Option<Facts>,
+    /// The latest facts, once the step's cluster is ready. They tell what a reload has changed.
+    last: Option<Facts>,
     /// The facts at the end of each step.
     after: Vec<Facts>,
     /// The facts that `keep:` settings have saved.
@@ -69,13 +69,19 @@ impl LessonProgress {
     /// Handles new facts, and completes steps whose conditions hold.
     pub fn advance(&mut self, lesson: &Lesson, facts: &Facts) {
         let first = self.current_step;
+        self.last = Some(facts.clone());
         // Several steps may end at once, because the same facts may complete the next one.
         while let Some(step) = lesson.steps.get(self.current_step) {
             if self.waits_for_guess(lesson) {
                 return;
             }
             self.begin(facts);
-            if !self.marks(lesson, facts).iter().all(|mark| mark.is_reached) {
+            let marks = self.marks(lesson, facts);
+            let is_missing = |(goal, mark): (&Goal, &Mark)| goal.is_premise && !mark.is_reached;
+            if step.until.iter().zip(&marks).any(is_missing) {
+                self.before = Some(self.with_saved(facts));
+            }
+            if !marks.iter().all(|mark| mark.is_reached) {
                 return;
             }
             for (name, fact) in &step.keep {
@@ -98,6 +104,34 @@ impl LessonProgress {
         if before.get("leader") == NONE {
             before.set("leader", facts.get("leader"));
         }
+        self.last = Some(facts.clone());
+    }
+
+    /// The faults, as in a step's `cluster:`, that bring the cluster back to where it was before a
+    /// reload. The error says why the step has to begin again instead.
+    pub fn faults_to_resume(&self, lesson: &Lesson, facts: &Facts) -> Result<String, &'static str> {
+        let Some(step) = lesson.steps.get(self.current_step) else { return Ok(String::new()) };
+        let last = self.last.as_ref().ok_or("The cluster was not ready before the reload")?;
+        if lesson.stage == Stage::Lab || last.get("cluster id") != facts.get("cluster id") {
+            return Err("The reload has started a new cluster");
+        } else if last.get("troubled links") != "0" || last.get("frozen") != "0" {
+            return Err("The reload has mended all links and resumed all members");
+        } else if step.cluster == "leader down" {
+            return Err("The reload has discarded the last election");
+        }
+        Ok(match last.get("members away") {
+            NONE => String::new(),
+            names => format!("down {names}"),
+        })
+    }
+
+    /// Goes on after a reload. What that has changed, such as the leader and the counters of the
+    /// model, neither reaches a goal nor takes one back.
+    pub fn resume(&mut self, facts: &Facts) {
+        if let Some((before, last)) = self.before.as_mut().zip(self.last.as_ref()) {
+            before.shift(last, facts);
+        }
+        self.last = Some(facts.clone());
     }
 
     /// Goes back to the beginning of the current step, or of the earlier one that it names.
@@ -106,7 +140,7 @@ impl LessonProgress {
         self.current_step = earlier.unwrap_or(self.current_step);
         self.first_unread = self.current_step;
         self.after.truncate(self.current_step);
-        self.before = None;
+        (self.before, self.last) = (None, None);
     }
 
     /// Saves a value under a name, for texts and conditions.
@@ -142,6 +176,16 @@ impl LessonProgress {
         let lacks_majority = now.get("majority") == "no" && !step.cluster.contains("no majority");
         let general = (lacks_majority && lesson.stage == Stage::Live).then_some(NO_MAJORITY);
         own.map(|(_, text)| text.as_str()).or(general).map(|text| now.fill(text))
+    }
+
+    /// The commands that the current step shows now.
+    pub fn commands(&self, lesson: &Lesson, facts: &Facts) -> Vec<String> {
+        let Some(step) = lesson.steps.get(self.current_step) else { return Vec::new() };
+        let now = self.with_saved(facts);
+        let before = self.before.as_ref().unwrap_or(&now);
+        let offered = step.offers.iter().filter(|(condition, _)| condition.holds(before, &now));
+        let tried = step.commands.iter().map(|line| before.fill(line));
+        offered.map(|(_, line)| now.fill(line)).chain(tried).collect()
     }
 
     /// Records the answer to the question of the current step.
@@ -205,6 +249,61 @@ until: leader != none
         facts
     }
 
+    fn reloaded(progress: &LessonProgress) -> LessonProgress {
+        serde_json::from_str(&serde_json::to_string(progress).unwrap()).unwrap()
+    }
+
+    fn with(mut facts: Facts, more: &[(&str, &str)]) -> Facts {
+        more.iter().for_each(|(name, value)| facts.set(*name, value));
+        facts
+    }
+
+    #[test]
+    fn a_reload_keeps_the_ticks_of_a_step_and_adds_none() {
+        let text = "# L\n\n## S\nuntil: revision > before\nuntil: curls > before\n\
+            until: curls > before + 1\nuntil: lists > before\n";
+        let (lesson, mut progress) = (Lesson::parse(text).unwrap(), LessonProgress::default());
+        progress.advance(&lesson, &with(facts(5, "1"), &[("curls", "4")]));
+        progress.advance(&lesson, &with(facts(6, "1"), &[("curls", "5")]));
+        let (mut progress, now) = (reloaded(&progress), with(facts(6, "2"), &[("lists", "1")]));
+        progress.resume(&now);
+        let marks = progress.marks(&lesson, &now);
+        assert_eq!(Vec::from_iter(marks.iter().map(|m| m.is_reached)), [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_reload_stops_members_again_or_says_why_the_step_begins_again() {
+        let lesson = Lesson::parse(LESSON).unwrap();
+        let calm = with(facts(5, "1"), &[("troubled links", "0"), ("frozen", "0")]);
+        let after = |more: &[(&str, &str)]| {
+            let mut progress = LessonProgress::default();
+            progress.advance(&lesson, &with(calm.clone(), more));
+            reloaded(&progress).faults_to_resume(&lesson, &calm)
+        };
+        assert_eq!(after(&[]).unwrap(), "");
+        assert_eq!(after(&[("members away", "1 3")]).unwrap(), "down 1 3");
+        for fault in ["troubled links", "frozen", "cluster id"] {
+            assert!(after(&[(fault, "1")]).is_err(), "{fault}");
+        }
+        // Version 0.5.0 has saved no facts of the current step.
+        let old = r#"{"current_step":0,"chosen":[],"after":[],"saved":[]}"#;
+        let old: LessonProgress = serde_json::from_str(old).unwrap();
+        assert!(old.faults_to_resume(&lesson, &calm).is_err());
+    }
+
+    #[test]
+    fn only_what_is_done_under_the_premise_counts() {
+        let text = "# L\n\n## S\nwhile: leader = 2\nuntil: revision > before\n\
+            offer: leader != 2 | move {leader} | x\ntry: put\n";
+        let (lesson, mut progress) = (Lesson::parse(text).unwrap(), LessonProgress::default());
+        assert_eq!(progress.commands(&lesson, &facts(5, "1")), ["move 1 | x", "put"]);
+        assert_eq!(progress.commands(&lesson, &facts(5, "2")), ["put"]);
+        for (revision, leader, step) in [(5, "1", 0), (6, "1", 0), (6, "2", 0), (7, "2", 1)] {
+            progress.advance(&lesson, &facts(revision, leader));
+            assert_eq!(progress.current_step, step, "{revision}, {leader}");
+        }
+    }
+
     #[test]
     fn saved_progress_goes_on_and_a_reload_completes_no_step() {
         let lesson = Lesson::parse(LESSON).unwrap();
@@ -213,8 +312,8 @@ until: leader != none
         progress.advance(&lesson, &facts(6, "1"));
         progress.guess("2");
         progress.advance(&lesson, &facts(6, "1"));
-        let saved = serde_json::to_string(&progress).unwrap();
-        let mut progress: LessonProgress = serde_json::from_str(&saved).unwrap();
+        let mut progress = reloaded(&progress);
+        progress.resume(&facts(6, "3"));
         progress.advance(&lesson, &facts(6, "3"));
         assert_eq!((progress.current_step, progress.chosen(1)), (1, Some("2")));
         assert_eq!(progress.fill(1, "{old}", &facts(9, "3")), "6");
