@@ -17,6 +17,8 @@ import { KNOCK, acquire, lostError } from './protocol.js';
 
 /** The ticks for which a term that ends waits for its calls. A call for a lock may never end. */
 const DRAIN_TICKS = 3;
+/** The ticks for which it waits for a guest's writes, whose member may need a new socket for them. */
+const WRITE_DRAIN_TICKS = 5;
 /** A client that holds no lock counts as gone after so many probes without an answer. */
 const PROBES = 3;
 const DROPPED = 'kvorum: this tab did not answer the one that runs the members';
@@ -30,6 +32,7 @@ export class Term {
   #sessions = new Map();
   /** @type {Set<Promise<void>>} */
   #calls = new Set();
+  #guestWrites = 0;
   #over = new AbortController();
   #drainTicks = 0;
   #endDrain = () => {};
@@ -68,14 +71,17 @@ export class Term {
     } else {
       const canceled = new AbortController();
       requests.set(id, { end: () => canceled.abort() });
+      const isGuestWrite = author !== undefined;
+      this.#guestWrites += Number(isGuestWrite);
       const call = this.#members
-        .call(path, request, canceled.signal, token, author === undefined ? undefined : { author })
+        .call(path, request, canceled.signal, token, isGuestWrite ? { author } : undefined)
         .finally(async () => {
           if (!(await this.#parts.storage.recent())) throw lostError(this.#parts.dir);
         })
         .then(hear, lost)
         .then(() => {
           requests.delete(id);
+          this.#guestWrites -= Number(isGuestWrite);
           this.#calls.delete(call);
           if (this.#calls.size === 0) this.#endDrain();
         });
@@ -84,7 +90,8 @@ export class Term {
   }
 
   tick() {
-    if (this.#state === 'draining' && ++this.#drainTicks >= DRAIN_TICKS) this.#endDrain();
+    const drainTicks = this.#guestWrites > 0 ? WRITE_DRAIN_TICKS : DRAIN_TICKS;
+    if (this.#state === 'draining' && ++this.#drainTicks >= drainTicks) this.#endDrain();
     for (const [client, session] of this.#sessions) {
       if (session.unansweredProbes === undefined) continue;
       if (session.unansweredProbes++ < PROBES) this.#send(client, { notice: 'probe' });
