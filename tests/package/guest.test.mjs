@@ -71,11 +71,15 @@ scene('an interactive guest shows its writes, and applies them in order later', 
   await until('the writes to show', () => shown.values === '324' && shown.status.pending === 5);
   line.cut(false);
   await writes[0];
-  writes.push(etcd.put('n/d', ''), etcd.put('n/d', ''), etcd.put('n/e', ''));
+  // A later write waits only for those of its own key.
+  const other = etcd.put('n/d', '');
+  writes.push(etcd.put('n/c', 'last'));
+  const revisions = (await Promise.all(writes)).map(({ revision }) => revision);
   assert.deepEqual(
-    (await Promise.all(writes)).map(({ revision }) => revision),
-    [2, 3, 4, 5, 6, 7, 8, 9],
+    revisions,
+    revisions.toSorted((a, b) => a - b),
   );
+  assert.ok((await other).revision < revisions[4]);
   assert.equal((await operator.get('n/a')).kvs[0].version, 2);
 
   line.cut(true);

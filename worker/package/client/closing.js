@@ -4,7 +4,7 @@ import { REAL_TIME } from './time.js';
 
 /**
  * The wait ends after so many ticks without an answer. A tab may be frozen, so time is not counted. A
- * write that is lost with a leader times out after seven seconds, and the next ones then succeed.
+ * write that a server loses with its leader times out after seven seconds, and the next ones then succeed.
  */
 const SILENT_TICKS = 8;
 const TICK_MS = 1000;

@@ -70,8 +70,6 @@ export class Session {
   #reach;
   /** The number of the last write without `coalesce`. */
   #lastUncoalesced = 0;
-  /** The pending writes that conflict with all others. */
-  #serialWrites = 0;
   /** @type {string | undefined} The user of a guest, once its member has named it. */
   #author;
 
@@ -170,11 +168,10 @@ export class Session {
     this.#backlog?.checkRoom();
     const { guest, order } = this.way.capabilities;
     // A guest's leader may reorder the writes that are in flight together. So those that have to wait
-    // for an outage, or behind its backlog, go one at a time.
-    const isDelayed = guest && (this.#reach?.isInDoubt || this.#serialWrites > 0);
-    const followsAll = order === 'serial' || Boolean(isDelayed);
-    this.#serialWrites += Number(followsAll);
+    // for an outage go one at a time. Later ones pass this backlog, unless they conflict with it.
+    const followsAll = order === 'serial' || Boolean(guest && this.#reach?.isInDoubt);
     const write = new Write(footprint, followsAll, call, this.#time.now());
+    write.passesBacklog = Boolean(guest);
     write.mayStall = !guest;
     write.author = this.#author;
     const outcome = new Promise((resolve, reject) => {
@@ -221,7 +218,6 @@ export class Session {
   #leave(write, answer) {
     if (write.hasLeft) return false;
     this.#queue.leave(write);
-    this.#serialWrites -= Number(write.conflictsWithAll);
     this.#backlog?.count(write, -1);
     write.call.signal?.removeEventListener('abort', write.abort);
     write.wake?.();

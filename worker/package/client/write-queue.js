@@ -23,6 +23,8 @@ export class Place {
   /** @type {string | undefined} Set while the write is under way in a lane. */
   lane;
   hasLeft = false;
+  /** Whether it waits for a write with `conflictsWithAll` only if their keys conflict. */
+  passesBacklog = false;
   /** @type {Claim[]} */
   claims = [];
   /** @type {Set<Place> | undefined} Its predecessors in the index of ranges. */
@@ -96,7 +98,10 @@ export class WriteQueue {
   blockerOf(write, lane) {
     if (this.pending.size === 1) return undefined;
     const blocks = (/** @type {Place} */ other) => !lane || other.lane !== lane;
-    const claims = write.conflictsWithAll ? write.claims.slice(0, 1) : write.claims;
+    // The first claim is that on all keys.
+    const claims = write.conflictsWithAll
+      ? write.claims.slice(0, 1)
+      : write.claims.slice(Number(write.passesBacklog));
     for (const own of claims) {
       const blocker = lastInSlot(own, blocks);
       if (blocker) return /** @type {Write} */ (blocker);
