@@ -91,6 +91,41 @@ scene('an interactive guest shows its writes, and applies them in order later', 
   ]);
 });
 
+scene('a write into a dead socket applies once, unless its signal ends it', async (stage) => {
+  const { line, open, operator } = await start(stage);
+  const etcd = await open();
+  await etcd.put('n/first', '');
+  line.silence();
+  const canceled = new AbortController();
+  const gone = etcd.put('n/gone', '', { signal: canceled.signal });
+  const writes = [etcd.put('n/a', ''), etcd.increment('count')];
+  await sleep(100);
+  canceled.abort();
+  await assert.rejects(gone, { name: 'AbortError' });
+  const [{ revision }, count] = await Promise.all(writes);
+  const [note] = (await operator.get('n/a')).kvs;
+  assert.deepEqual([note.version, note.modRevision, count], [1, revision, 1]);
+  assert.equal((await operator.get('n/gone')).count, 0);
+});
+
+scene(
+  'only with interactive does a sent write wait for more than a minute',
+  async (stage) => {
+    const { line, open, operator } = await start(stage);
+    const plain = await open({ dir: join(stage.dir, 'plain') });
+    const interactive = await open({ interactive: true });
+    line.down.drops = true;
+    const writes = [plain.put('n/a', ''), interactive.put('n/b', '')];
+    await assert.rejects(writes[0], { kind: 'Timeout', notApplied: false });
+    await sleep(2000);
+    line.down.drops = false;
+    const { revision } = await writes[1];
+    const [note] = (await operator.get('n/b')).kvs;
+    assert.deepEqual([note.version, note.modRevision], [1, revision]);
+  },
+  { long: true },
+);
+
 scene('the first put after a removal succeeds, by a function or a new link', async (stage) => {
   const { invite, open, operator } = await start(stage);
   // The server takes newcomers only while it has an open invitation or a guest.

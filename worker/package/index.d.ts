@@ -840,8 +840,8 @@ export interface OpenOptions {
    */
   offline?: boolean;
   /**
-   * With `join`: whether `live` shows this client's writes at once, and unsent ones wait in memory through
-   * an outage, and then apply in their order. By default false.
+   * With `join`: whether `live` shows this client's writes at once, and they wait in memory through any
+   * outage. Those that were made during it then apply in their order. By default false.
    */
   interactive?: boolean;
   /** Follows or cancels a `join`, which has no time limit while data arrives. */

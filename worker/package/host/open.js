@@ -118,6 +118,7 @@ async function start(platform, options, names, asGuest, ready) {
         ...platform.limits,
         quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
         ordersPuts,
+        interactive: options.interactive,
         follow,
         archive,
         invitationRefusal: options.listen ? NO_RELAY : undefined,
