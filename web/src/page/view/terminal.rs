@@ -192,8 +192,10 @@ fn describe(page: Page, backup: Option<OpenedBackup>, description: &JsValue) {
         .names()
         .into_iter()
         .filter(|name| page.roster.is_voter(name) && !page.roster.card(name).state.runs());
+    // A member that is left alone notices only at its election timeout that it has no leader.
+    let has_leader = page.connection.has_leader.get() && page.roster.quorum().holds();
     let properties = [
-        ("hasLeader", page.connection.has_leader.get().into()),
+        ("hasLeader", has_leader.into()),
         ("stopped", stopped.map(JsValue::from).collect::<js_sys::Array>().into()),
         ("url", url.into()),
         ("isServer", (page.source == Source::Server).into()),
