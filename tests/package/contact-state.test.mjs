@@ -52,9 +52,23 @@ test('a guest behind a backlog is connected only after a prompt answer', () => {
   run(contact, 4, DATA_BYTES);
   assert.equal(contact.state, 'catching-up');
   contact.noteAnswer(contact.probe, true);
-  assert.equal(contact.state, 'catching-up');
+  assert.equal(contact.state, 'lagging');
   contact.noteAnswer(contact.probe, true);
   assert.equal(contact.state, 'connected');
+});
+
+test('a guest with a steady lag takes calls, until a probe fails or it wakes', () => {
+  for (const doubt of [(it) => it.noteAnswer(it.probe, false), (it) => it.wake()]) {
+    const contact = connected();
+    run(contact, 5, DATA_BYTES);
+    for (let count = 0; count < 3; count += 1) {
+      contact.noteAnswer(contact.probe, true);
+      run(contact, 5, DATA_BYTES);
+      assert.deepEqual([contact.state, contact.takesCalls], ['lagging', true]);
+    }
+    doubt(contact);
+    assert.deepEqual([contact.state, contact.takesCalls], ['catching-up', false]);
+  }
 });
 
 test('a guest that wakes behind a backlog is catching up', () => {

@@ -126,6 +126,69 @@ scene(
   { long: true },
 );
 
+scene(
+  'an increment whose read times out waits with interactive, and is otherwise not applied',
+  async (stage) => {
+    const { line, open } = await start(stage);
+    const plain = await open({ dir: join(stage.dir, 'plain') });
+    const interactive = await open({ interactive: true });
+    line.down.drops = true;
+    const count = interactive.increment('count');
+    await assert.rejects(plain.increment('count'), { notApplied: true });
+    await sleep(2000);
+    line.down.drops = false;
+    assert.equal(await count, 1);
+  },
+  { long: true },
+);
+
+scene(
+  'a guest writes and renews its lease while it lags',
+  async (stage) => {
+    const { line, open, operator } = await start(stage);
+    const etcd = await open({ interactive: true });
+    const shown = view(etcd);
+    const lease = await etcd.lease(300);
+    line.bytesPerSecond = 50_000;
+    // The line always has four to five seconds of data before it.
+    let [hasEnded, sentBytes] = [false, line.down.bytes];
+    const flow = (async () => {
+      while (!hasEnded) {
+        const hasRoom = sentBytes - line.down.bytes < 200_000;
+        await (hasRoom ? operator.put('picture', 'x'.repeat(20_000)) : sleep(50));
+        if (hasRoom) sentBytes += 20_400;
+      }
+    })();
+    try {
+      await shown.is('catching-up');
+      const signal = AbortSignal.timeout(60_000);
+      await etcd.put('n/a', '', { signal });
+      await etcd.call('lease/keepalive', { ID: lease.id }, { signal });
+      assert.equal(shown.status.state, 'catching-up');
+    } finally {
+      hasEnded = true;
+      await flow;
+    }
+  },
+  { long: true },
+);
+
+scene(
+  'a sent write of an interactive guest fails once its relay turns it away',
+  async (stage) => {
+    const { line, invite, open, operator } = await start(stage);
+    const etcd = await open({ join: await invite(), interactive: true });
+    const ID = (await etcd.status()).memberId;
+    line.silence();
+    line.down.drops = true;
+    const write = etcd.put('n/a', '', { signal: AbortSignal.timeout(60_000) });
+    await operator.call('cluster/member/remove', { ID });
+    line.down.drops = false;
+    await assert.rejects(write, { name: 'EtcdError', notApplied: false });
+  },
+  { long: true },
+);
+
 scene('the first put after a removal succeeds, by a function or a new link', async (stage) => {
   const { invite, open, operator } = await start(stage);
   // The server takes newcomers only while it has an open invitation or a guest.

@@ -10,6 +10,7 @@ import { isRoutine } from './retries.js';
  * @property {import('../index.js').JoinProgress} [progress]
  * @property {string} [user] that of the member's invitation, or empty; missing while no member answers
  * @property {boolean} [isInDoubt] set while a connected member checks that it still is
+ * @property {boolean} [isLagging] set while a member that is catching up takes calls
  * @property {{ code: number, message: string }} [end] the error of all calls, if the member will not return by itself
  */
 
@@ -93,7 +94,8 @@ export class GuestReach {
   }
 
   get isInDoubt() {
-    return this.#contact.state !== 'connected' || Boolean(this.#contact.isInDoubt);
+    const { state, isInDoubt, isLagging } = this.#contact;
+    return (state !== 'connected' && !isLagging) || Boolean(isInDoubt);
   }
 
   noteFailure() {}

@@ -252,12 +252,28 @@ export class Session {
     const { method, request, signal } = call;
     const etcd = {
       call: (/** @type {string} */ name, inner = {}) =>
-        this.#ask({ path: `/v3/${name}`, request: inner, signal }, write),
+        this.#step({ path: `/v3/${name}`, request: inner, signal }, write),
     };
     if (call.isIncrement) return increment(etcd, request, this.#time, signal, this.#host);
     const json = toJson(request);
     const options = { signal, isPipelined: () => write.lane !== undefined };
     return withLeases(etcd, json, () => etcd.call(`kv/${method}`, json), options, this.#host);
+  }
+
+  /**
+   * Sends one of the requests of a write. A guest's reads time out, unlike its writes, so the read of an
+   * increment is repeated. Elsewhere that request may be the whole increment.
+   *
+   * @param {Call} call
+   * @param {Write} write
+   */
+  #step(call, write) {
+    const { path, request } = call;
+    const isGuestTxn = this.way.capabilities.guest && path === '/v3/kv/txn';
+    if (!isGuestTxn || new Footprint(path, request, true).isWrite) return this.#ask(call, write);
+    return this.#ask({ ...call, isRead: true }, write).catch((error) => {
+      throw withOutcome(error, true);
+    });
   }
 
   /** The lane in which a write would go now. One of several steps has none. @param {Write} write */

@@ -14,7 +14,8 @@
 // until a new probe has ended, so that no write goes into a dead socket.
 //
 // The answer to a probe queues behind the data that is on its way. So a probe also measures the lag, and
-// one begins whenever much data arrives.
+// one begins whenever much data arrives. After a late answer the member is `lagging`: it is not up to date,
+// but its calls go out, or a steady flow of data would hold up its writes and end its leases.
 
 import { CloseCode } from '../generated/constants.js';
 
@@ -53,7 +54,7 @@ const NO_SOCKET_TICKS = 8;
 const SILENT_TICKS = 10;
 
 export class ContactState {
-  /** @type {'connecting' | 'catching-up' | 'connected' | 'checking' | 'offline'} */
+  /** @type {'connecting' | 'catching-up' | 'lagging' | 'connected' | 'checking' | 'offline'} */
   state = 'connecting';
   /** @type {Socket} */
   socket = { isOpen: false };
@@ -72,7 +73,11 @@ export class ContactState {
   #patienceTicks = FIRST_PATIENCE_TICKS;
 
   get wasUpToDate() {
-    return this.state === 'connected' || this.state === 'checking';
+    return this.takesCalls || this.state === 'checking';
+  }
+
+  get takesCalls() {
+    return this.state === 'connected' || this.state === 'lagging';
   }
 
   /** Whether a start has waited long enough. */
@@ -109,12 +114,12 @@ export class ContactState {
   noteAnswer(probe, hasSucceeded) {
     if (probe !== this.probe) return;
     this.probe = undefined;
-    if (hasSucceeded && this.#isProbeLate && this.#probeWait.bytes >= BACKLOG_BYTES) {
-      this.#beginProbe();
-    } else if (hasSucceeded) {
-      this.state = 'connected';
+    if (hasSucceeded) {
+      const isOutdated = this.#isProbeLate && this.#probeWait.bytes >= BACKLOG_BYTES;
+      this.state = isOutdated ? 'lagging' : 'connected';
       this.#hasBeenConnected = true;
       this.#ticks.behind = 0;
+      if (isOutdated) this.#beginProbe();
     } else if (this.wasUpToDate) {
       this.state = 'catching-up';
     }
@@ -128,7 +133,7 @@ export class ContactState {
       this.#ticks.unreached = 0;
     }
     if (!this.wasUpToDate) return;
-    this.state = 'checking';
+    this.state = this.state === 'lagging' ? 'catching-up' : 'checking';
     this.#beginProbe();
   }
 
@@ -149,8 +154,7 @@ export class ContactState {
       leaderless: this.socket.isOpen && !isFedByLeader ? leaderless + 1 : 0,
     };
     this.#measureLag(bytes);
-    if (this.state === 'connected' && this.#ticks.behind >= BEHIND_TICKS)
-      this.state = 'catching-up';
+    if (this.takesCalls && this.#ticks.behind >= BEHIND_TICKS) this.state = 'catching-up';
     if (this.state !== 'connected' && !this.probe) this.#probedView = '';
     this.#update();
     if (this.#ticks.leaderless < this.#patienceTicks) return undefined;
@@ -168,7 +172,8 @@ export class ContactState {
     if (this.probe) {
       this.#probeWait.ticks += 1;
       this.#probeWait.bytes += bytes;
-      if (this.wasUpToDate && this.#isProbeLate) this.state = 'catching-up';
+      const seemsUpToDate = this.state === 'connected' || this.state === 'checking';
+      if (seemsUpToDate && this.#isProbeLate) this.state = 'catching-up';
     } else if (this.state === 'connected' && bytes >= BUSY_BYTES) {
       this.#beginProbe();
     }

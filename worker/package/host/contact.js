@@ -10,6 +10,7 @@ import { ContactState } from './contact-state.js';
  * @typedef {object} Status
  * @property {'connecting' | 'catching-up' | 'connected' | 'offline'} state
  * @property {boolean} [isInDoubt] set while a connected member checks that it still is
+ * @property {boolean} [isLagging] set while a member that is catching up takes calls
  * @property {import('../index.js').JoinProgress} [progress]
  * @property {string} [cause] the error of calls while the member is not connected
  * @property {boolean} isAdmitted
@@ -147,8 +148,9 @@ export class Contact {
       totalBytes: Number(download.total),
     };
     return {
-      state: state === 'checking' ? 'connected' : state,
+      state: state === 'checking' ? 'connected' : state === 'lagging' ? 'catching-up' : state,
       isInDoubt: state === 'checking' || undefined,
+      isLagging: state === 'lagging' || undefined,
       progress: (state === 'catching-up' && progress) || undefined,
       cause: this.#cause() || undefined,
       isAdmitted: Boolean(raft),
@@ -160,8 +162,8 @@ export class Contact {
   }
 
   #cause() {
-    const { state, socket } = this.#machine;
-    if (state === 'connected') return '';
+    const { state, socket, takesCalls } = this.#machine;
+    if (takesCalls) return '';
     if (state === 'checking') return `${OFFLINE}: the leader has not answered since it woke`;
     if (state === 'catching-up') return `${OFFLINE}: it has not caught up with the leader yet`;
     const relay = this.#options.relay[0].replace(/\?.*/, '');

@@ -67,6 +67,10 @@ const isUninvited = (error) => isKind(error, 'InvitationNeeded');
 /** @param {unknown} error */
 const isRefusal = (error) =>
   isKind(error, 'JoinRefused', 'NameTaken', 'InvitationExpired', 'ClusterReplaced');
+/** Whether the leader has answered the member's last probe. @param {Status} [status] */
+const isInTouch = (status) => status?.state === 'connected' || Boolean(status?.isLagging);
+/** Whether the relay lets the member in no more. @param {Status} [status] */
+const isTurnedAway = (status) => status?.state === 'offline' && status.isUninvited;
 /** @param {Address} one @param {Address} other */
 const isSame = (one, other) => one.relay[0] === other.relay[0] && one.cluster === other.cluster;
 
@@ -269,15 +273,10 @@ export class Guest {
   /** @returns {import('../client/copy.js').Contact} */
   #connection() {
     const phase = this.#phase;
-    const {
-      state = 'connecting',
-      progress,
-      isInDoubt,
-      isUninvited: isTurnedAway,
-    } = this.#status ?? {};
-    if (phase.name === 'serving' && state === 'offline' && isTurnedAway)
+    const { state = 'connecting', progress, isInDoubt, isLagging } = this.#status ?? {};
+    if (phase.name === 'serving' && isTurnedAway(this.#status))
       return { state: 'removed', end: { code: Code.Aborted, message: UNINVITED } };
-    if (phase.name === 'serving') return { state, progress, isInDoubt };
+    if (phase.name === 'serving') return { state, progress, isInDoubt, isLagging };
     if (phase.name !== 'ended') {
       const isBack = state === 'catching-up' || state === 'connected';
       return isBack ? { state: 'catching-up', progress } : { state: 'removed' };
@@ -372,9 +371,9 @@ export class Guest {
     const copy =
       offline && this.#phase.name === 'starting' ? await this.#directory?.copy() : undefined;
     /** At another address, the copy may be that of another cluster. @param {Status} status */
-    const mayOpen = ({ state, isLoaded }) =>
-      state === 'connected' ||
-      Boolean(copy && isLoaded && (isSame(copy, address) || state === 'offline'));
+    const mayOpen = (status) =>
+      isInTouch(status) ||
+      Boolean(copy && status.isLoaded && (isSame(copy, address) || status.state === 'offline'));
     const fresh = labelled(this.#name, address);
     const name = (await this.#directory?.claim(fresh)) ?? fresh;
     this.#user = partsOfName(name).user ?? '';
@@ -414,7 +413,9 @@ export class Guest {
     const noteCopy = () => this.#directory?.noteCopy(address).catch(() => {});
     cluster.onended = (/** @type {string} */ reason) => fail(endError(reason));
     cluster.oncontact = (/** @type {Status} */ status) => {
-      const hasConnected = status.state === 'connected' && this.#status?.state !== 'connected';
+      const hasConnected = isInTouch(status) && !isInTouch(this.#status);
+      // Without this, the sent writes of an interactive guest would wait for ever.
+      if (isTurnedAway(status) && !isTurnedAway(this.#status)) cluster.disconnect();
       if (hasConnected && isInvited && this.#cluster === cluster) this.#aftermath = noteCopy();
       isInvited &&= !hasConnected;
       this.#enter(this.#phase, status);
@@ -434,13 +435,13 @@ export class Guest {
         status.state === 'offline' ? `${status.cause}` : TIMED_OUT,
       );
     });
-    if (this.#status?.state === 'connected') await noteCopy();
+    if (isInTouch(this.#status)) await noteCopy();
     if (failure) throw failure;
     cluster.onprogress = () => {
       this.#changedAt = REAL_TIME.now();
       if (this.#status?.state === 'catching-up') this.#gate.noteProgress();
     };
-    this.#changedAt = this.#status?.state === 'connected' ? REAL_TIME.now() : -Infinity;
+    this.#changedAt = isInTouch(this.#status) ? REAL_TIME.now() : -Infinity;
     this.#enter({ name: 'serving', cluster }, this.#status);
   }
 
