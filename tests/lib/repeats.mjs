@@ -16,4 +16,6 @@ export async function checkRepeats(url) {
   await put('2');
   assert.deepEqual([copy, await put('1')], [first, first]);
   assert.equal((await post('range', { key })).kvs[0].version, '2');
+  await post('put', { kvorum_request: '1', key, value: btoa('another request') });
+  assert.equal((await post('range', { key })).kvs[0].version, '3');
 }

@@ -16,6 +16,14 @@ const LOST = {
   text: 'kvorum: this request was made already, and its answer was lost',
 };
 
+/** FNV-1a. It tells two requests with one ID apart, and needs no strength: a caller harms only itself. @param {string} text */
+function checksum(text) {
+  let sum = 0x811c9dc5;
+  for (let at = 0; at < text.length; at += 1)
+    sum = Math.imul(sum ^ text.charCodeAt(at), 0x01000193);
+  return sum;
+}
+
 /** The answers to recent writes. */
 export class KeptAnswers {
   /** @type {Map<string, { answer: Answer, size: number, at: number }>} The oldest first. */
@@ -57,7 +65,7 @@ export class Repeats {
   once({ path, body, token, signal }, call) {
     const id = WRITES.test(path) && splitId(body).id;
     if (!id) return call();
-    const name = JSON.stringify([id, path, token]);
+    const name = JSON.stringify([id, path, token, checksum(body)]);
     const known = this.#kept.get(name) ?? this.#running.get(name);
     if (known) return known;
     const running = call()
