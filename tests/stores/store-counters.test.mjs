@@ -49,6 +49,21 @@ scene('a write that a browser sends twice is applied once', async (stage) => {
   await assert.rejects(etcd.take('large'), { code: 14, message: /made already/ });
 });
 
+scene('another request with a known ID is no copy', async (stage) => {
+  const stores = await startForSessions(stage);
+  const token = await stores.token('s', 'write');
+  const post = (path, request) => stores.post(token, path, { kvorum_request: '1', ...request });
+  const value = async (key) => (await stores.client('s').get(key)).kvs[0]?.value;
+  const key = btoa('k');
+  for (const text of ['first', 'second']) await post('kv/put', { key, value: btoa(text) });
+  assert.equal(await value('k'), 'second');
+  await post('kv/put', { key });
+  await post('kv/deleterange', { key });
+  assert.equal(await value('k'), undefined);
+  for (const by of [1, 10, 1, 10]) await post('kv/txn', { kvorum_increment: { key, by } });
+  assert.equal(await value('k'), '11');
+});
+
 scene('a counter in a store obeys users', async (stage) => {
   const stores = await startForSessions(stage);
   const etcd = stores.client('s');

@@ -17,7 +17,7 @@ const LOST = {
 };
 
 /** FNV-1a. It tells two requests with one ID apart, and needs no strength: a caller harms only itself. @param {string} text */
-function checksum(text) {
+export function checksum(text) {
   let sum = 0x811c9dc5;
   for (let at = 0; at < text.length; at += 1)
     sum = Math.imul(sum ^ text.charCodeAt(at), 0x01000193);

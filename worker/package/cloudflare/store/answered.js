@@ -3,7 +3,7 @@
 // or lose a value, a receipt also outlasts a restart.
 
 import { INCREMENT } from '../../client/counter.js';
-import { KeptAnswers } from '../../http/repeats.js';
+import { KeptAnswers, checksum } from '../../http/repeats.js';
 import { parseRequest } from './calls.js';
 
 /** @typedef {import('./calls.js').Answer} Answer */
@@ -34,18 +34,19 @@ export class Answered {
    * Runs a call, unless this caller has made it before.
    *
    * @param {import('./calls.js').Caller} caller
-   * @param {string} id
-   * @param {string} request
+   * @param {{ id: string, path: string, request: string }} write
    * @param {() => Promise<Answer>} call
    */
-  async once(caller, id, request, call) {
+  async once(caller, { id, path, request }, call) {
     const { store, access, prefix, readPrefix, user } = caller;
-    const name = JSON.stringify([id, store, access, prefix, readPrefix, user]);
+    const callersId = JSON.stringify([id, store, access, prefix, readPrefix, user]);
+    const sum = checksum(path + request);
+    const name = callersId + sum;
     const known = kept.get(name) ?? this.#pending.get(name);
     if (known) return known;
     const answer =
       needsReceipt(request) && this.#receipts.hasSpareRows
-        ? this.#withReceipt(caller, name, call)
+        ? this.#withReceipt(caller, callersId, sum, call)
         : call();
     this.#pending.set(name, answer);
     try {
@@ -59,9 +60,20 @@ export class Answered {
     }
   }
 
-  /** @param {import('./calls.js').Caller} caller @param {string} id @param {() => Promise<Answer>} call */
-  async #withReceipt(caller, id, call) {
+  /**
+   * An ID has one receipt, whose answer has the checksum of its request. Another request runs without one.
+   *
+   * @param {import('./calls.js').Caller} caller
+   * @param {string} id
+   * @param {number} sum
+   * @param {() => Promise<Answer>} call
+   */
+  async #withReceipt(caller, id, sum, call) {
     const session = { name: await this.#receipts.nameOf(caller, id), unsaved: [] };
-    return this.#receipts.once(session, { id: 1, acked: 1, until: Infinity }, call);
+    const write = async () => ({ ...(await call()), sum });
+    /** @type {Answer & { sum?: number }} */
+    const saved = await this.#receipts.once(session, { id: 1, acked: 1, until: Infinity }, write);
+    const { sum: savedSum = sum, ...answer } = saved;
+    return savedSum === sum ? answer : call();
   }
 }

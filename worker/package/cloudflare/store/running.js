@@ -206,7 +206,7 @@ export class Running {
     const { id, request } = splitId(body);
     const call = () => this.#call(caller, path, request, deadline);
     const mayBeCopy = id && isWrite(this.wasm, path, request);
-    return mayBeCopy ? this.#answered.once(caller, id, request, call) : call();
+    return mayBeCopy ? this.#answered.once(caller, { id, path, request }, call) : call();
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body */
