@@ -189,6 +189,30 @@ scene(
   { long: true },
 );
 
+scene(
+  'writes that close() gives up say notApplied only if that is certain',
+  async (stage) => {
+    const { line, open, operator } = await start(stage);
+    const etcd = await open({ interactive: true });
+    const lease = await etcd.lease(300);
+    const leases = async () =>
+      (await operator.call('lease/leases')).leases?.map(({ ID }) => ID) ?? [];
+    const before = await leases();
+    line.down.drops = true;
+    const failures = [
+      assert.rejects(lease.revoke(), { notApplied: false }),
+      assert.rejects(etcd.put('n/a', '', { ttl: 300 }), { notApplied: true }),
+    ];
+    await until('the revocation and the grant', async () => {
+      const now = await leases();
+      return !now.includes(lease.id) && now.some((id) => !before.includes(id));
+    });
+    await Promise.all([...failures, etcd.close()]);
+    assert.equal((await operator.get('n/a')).count, 0);
+  },
+  { long: true },
+);
+
 scene('the first put after a removal succeeds, by a function or a new link', async (stage) => {
   const { invite, open, operator } = await start(stage);
   // The server takes newcomers only while it has an open invitation or a guest.

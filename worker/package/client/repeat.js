@@ -1,6 +1,7 @@
 // Repeats a step that does no harm if it happens twice, while its server restarts.
 
 import { Code } from './error.js';
+import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
 import { demandedMs } from './retries.js';
 
@@ -8,7 +9,8 @@ import { demandedMs } from './retries.js';
 export const REPEAT_MS = 10_000;
 
 /**
- * Calls `attempt` again after each error with the code `Unavailable`.
+ * Calls `attempt` again after each error with the code `Unavailable`. The last error has `notApplied`
+ * only if no earlier attempt may have been applied.
  *
  * @template T
  * @param {() => Promise<T>} attempt must fail with another error once `signal` is aborted
@@ -19,12 +21,15 @@ export const REPEAT_MS = 10_000;
 export async function repeat(attempt, time, { signal, withinMs = REPEAT_MS } = {}) {
   const deadline = time.now() + withinMs;
   const pause = pauses(time);
+  let mayBeApplied = false;
   for (;;) {
     try {
       return await attempt();
     } catch (error) {
-      const isTemporary = /** @type {any} */ (error)?.code === Code.Unavailable;
-      if (!isTemporary || time.now() + demandedMs(error) >= deadline) throw error;
+      const { code, notApplied } = Object(error);
+      if (code !== Code.Unavailable || time.now() + demandedMs(error) >= deadline)
+        throw mayBeApplied && notApplied ? withOutcome(error, false) : error;
+      mayBeApplied ||= notApplied === false;
       await sleep(Math.max(pause.next(), demandedMs(error)), time, signal);
     }
   }

@@ -261,17 +261,17 @@ export class Session {
   }
 
   /**
-   * Sends one of the requests of a write. A guest's reads time out, unlike its writes, so the read of an
-   * increment is repeated. Elsewhere that request may be the whole increment.
+   * Sends one of the requests of a write. At a guest, the read of an increment and the grant for a `ttl`
+   * change no key; elsewhere they may be the whole write. That read is repeated, because it can time out.
    *
    * @param {Call} call
    * @param {Write} write
    */
   #step(call, write) {
     const { path, request } = call;
-    const isGuestTxn = this.way.capabilities.guest && path === '/v3/kv/txn';
-    if (!isGuestTxn || new Footprint(path, request, true).isWrite) return this.#ask(call, write);
-    return this.#ask({ ...call, isRead: true }, write).catch((error) => {
+    if (!this.way.capabilities.guest || new Footprint(path, request, true).isWrite)
+      return this.#ask(call, write);
+    return this.#ask({ ...call, isRead: path === '/v3/kv/txn' }, write).catch((error) => {
       throw withOutcome(error, true);
     });
   }
