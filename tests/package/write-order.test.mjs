@@ -276,3 +276,17 @@ for (const seed of seeds(2)) {
     );
   });
 }
+
+test('a transaction is applied although the revocation of its unused lease is unsent', async (t) => {
+  const { etcd, sent } = scripted(t, { url: 'http://server' });
+  const outcome = etcd.txn({ then: [{ put: ['a', ''] }], else: [{ put: ['b', '', { ttl: 9 }] }] });
+  for (const answer of [{ ID: '7' }, { succeeded: true }]) {
+    await nextTurn();
+    sent.shift().answer(answer);
+  }
+  await nextTurn();
+  assert.equal(sent[0].path, '/v3/lease/revoke');
+  sent[0].refuse(new EtcdError(14, 'connection refused', { unsent: true }));
+  await nextTurn();
+  await Promise.all([assert.rejects(outcome, { notApplied: false }), Client.abandon(etcd)]);
+});

@@ -134,7 +134,7 @@ export class Session {
   end(error) {
     this.endError ??= error;
     for (const write of this.#queue.pending)
-      if (!write.hasBegun) write.fail(withOutcome(error, true));
+      if (!write.hasBegun) write.fail(withOutcome(error, !write.isApplied));
   }
 
   /** Returns a function that throws if a guest has joined again as another user since this call. */
@@ -257,7 +257,12 @@ export class Session {
     if (call.isIncrement) return increment(etcd, request, this.#time, signal, this.#host);
     const json = toJson(request);
     const options = { signal, isPipelined: () => write.lane !== undefined };
-    return withLeases(etcd, json, () => etcd.call(`kv/${method}`, json), options, this.#host);
+    const send = async () => {
+      const answer = await etcd.call(`kv/${method}`, json);
+      write.isApplied = true;
+      return answer;
+    };
+    return withLeases(etcd, json, send, options, this.#host);
   }
 
   /**

@@ -27,6 +27,8 @@ export class Write extends Place {
   replaces = 0;
   /** Whether a transport has got any of its requests. */
   hasBegun = false;
+  /** Set once a write with a `ttl` only has to revoke its unused leases. */
+  isApplied = false;
   /** @type {string | undefined} A guest's user at the time of the call. Its member sends it as no other. */
   author;
   /** @type {(() => boolean) | undefined} Set by a transport that can take an unsent request back. */
