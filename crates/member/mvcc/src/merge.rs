@@ -8,7 +8,7 @@ use std::iter::Peekable;
 use api::kv::KeyValue;
 use api::{Bytes, Result};
 
-use crate::base::Items;
+use crate::base::{Damage, Items};
 use crate::encode;
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
@@ -121,6 +121,8 @@ impl Store {
     }
 }
 
+type BaseItem = std::result::Result<(Bytes, Option<KeyVersion>), Damage>;
+
 /// Merges the newest versions from the three parts, in the order of keys.
 struct MergeIter<'a, M: Iterator, R: Iterator> {
     base: Peekable<Items<'a, (Bytes, Option<KeyVersion>)>>,
@@ -136,22 +138,25 @@ where
     type Item = Result<(Bytes, Option<KeyVersion>)>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let from_base = match self.base.peek() {
-            None => None,
-            Some(Ok((key, _))) => Some(key.clone()),
-            Some(Err(_)) => return self.base.next().map(|item| Ok(item?)),
-        };
         let flushing =
             self.flushing.as_mut().and_then(|flushing| flushing.peek()).map(|item| item.0);
         let recent = self.recent.peek().map(|item| item.0);
-        let first = [recent, flushing, from_base.as_ref()].into_iter().flatten().min()?.clone();
+        let first = [recent, flushing].into_iter().flatten().min();
+        let precedes_layers = |item: &BaseItem| match (item, first) {
+            (Ok((key, _)), Some(first)) => key < first,
+            _ => true,
+        };
+        if let Some(item) = self.base.next_if(precedes_layers) {
+            return Some(item.map_err(Into::into));
+        }
+        let first = first?;
         // Several parts may have this key; the newest part wins.
-        let from_base = self.base.next_if(|item| item.as_ref().is_ok_and(|(key, _)| *key == first));
+        let from_base = self.base.next_if(|item| item.as_ref().is_ok_and(|(key, _)| key == first));
         let from_base = from_base.and_then(Result::ok).and_then(|(_, version)| version);
         let flushing =
-            self.flushing.as_mut().and_then(|part| part.next_if(|(key, _)| **key == first));
-        let recent = self.recent.next_if(|(key, _)| **key == first);
+            self.flushing.as_mut().and_then(|part| part.next_if(|(key, _)| *key == first));
+        let recent = self.recent.next_if(|(key, _)| *key == first);
         let from_layers = [recent, flushing].into_iter().flatten().find_map(|(_, version)| version);
-        Some(Ok((first, from_layers.or(from_base))))
+        Some(Ok((first.clone(), from_layers.or(from_base))))
     }
 }

@@ -21,6 +21,7 @@ const MIB: f64 = 1024.0 * 1024.0;
 const SMALL_PUT: &str = "put --val-size 256 --key-space-size 1000";
 const MANY_CALLERS: &str = "--clients 100 --conns 10";
 const ALL_KEYS: &str = "range 00000000 99999999";
+const QUEUED_KEYS: u64 = 100;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct CompareArgs {
@@ -52,6 +53,8 @@ enum Row {
     ThreeMembers,
     /// 10,000 and 100,000 keys in one response
     Range,
+    /// The first key of a queue, behind 100,000 deleted ones
+    Queue,
     /// The store's file after a defragmentation
     Defrag,
     /// A deletion of 20,000 keys under 2,000 watches
@@ -116,6 +119,9 @@ impl Comparison<'_> {
         if self.wants(&[Row::Range]) {
             self.ranges().await?;
         }
+        if self.wants(&[Row::Queue]) {
+            self.queue().await?;
+        }
         if self.wants(&[Row::Defrag]) {
             self.defragment().await?;
         }
@@ -169,6 +175,19 @@ impl Comparison<'_> {
         self.latency(&clusters, &work, &format!("{ALL_KEYS} --limit {some}"), 100).await?;
         let work = format!("{} keys: all at once", thousands(keys));
         self.latency(&clusters, &work, ALL_KEYS, 20).await
+    }
+
+    async fn queue(&mut self) -> Result<()> {
+        let deleted = self.scaled(100_000);
+        let clusters = self.start(1, deleted + QUEUED_KEYS).await?;
+        for cluster in &clusters {
+            let (key, range_end) = ("00000000".into(), format!("{deleted:08}").into());
+            let delete = pb::DeleteRangeRequest { key, range_end, prev_kv: false };
+            let count = cluster[0].kv()?.delete_range(delete).await?.into_inner().deleted;
+            ensure!(count as u64 == deleted, "{count} keys were deleted instead of {deleted}");
+        }
+        let work = format!("the first key behind {} deleted ones", thousands(deleted));
+        self.latency(&clusters, &work, &format!("{ALL_KEYS} --limit 1"), 100).await
     }
 
     async fn defragment(&mut self) -> Result<()> {

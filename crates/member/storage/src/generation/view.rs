@@ -330,19 +330,23 @@ struct NewestVersions<'a> {
 }
 
 impl NewestVersions<'_> {
-    fn next_version(&mut self) -> Result<Option<(Bytes, KeyVersion)>, Damage> {
+    /// The next version, if it is one of `current`. That of another key is kept in `ahead`.
+    fn next_version(&mut self, current: Option<&[u8]>) -> Result<Option<KeyVersion>, Damage> {
         let Some(item) = self.versions.next() else { return Ok(None) };
         let (key, sealed) = item.map_err(to_damage)?;
         let (key, version) = open_version(key.value(), sealed.value())?;
-        Ok(Some((Bytes::copy_from_slice(key), version)))
+        if current == Some(key) {
+            return Ok(Some(version));
+        }
+        self.ahead = Some((Bytes::copy_from_slice(key), version));
+        Ok(None)
     }
 
     fn next_key(&mut self) -> Result<Option<(Bytes, Option<KeyVersion>)>, Damage> {
-        let first = match self.ahead.take() {
-            Some(first) => Some(first),
-            None => self.next_version()?,
-        };
-        let Some((key, first)) = first else { return Ok(None) };
+        if self.ahead.is_none() {
+            self.next_version(None)?;
+        }
+        let Some((key, first)) = self.ahead.take() else { return Ok(None) };
         let newest = self.newest_of(&key, first)?;
         Ok(Some((key, newest)))
     }
@@ -355,13 +359,8 @@ impl NewestVersions<'_> {
             if version.at <= self.at {
                 newest = Some(version);
             }
-            match self.next_version()? {
-                Some((same, next)) if same == *key => version = next,
-                other => {
-                    self.ahead = other;
-                    return Ok(newest);
-                }
-            }
+            let Some(next) = self.next_version(Some(key))? else { return Ok(newest) };
+            version = next;
         }
         let after_key = version_key(key, LAST);
         let end = self.end.as_ref().map(Vec::as_slice);
