@@ -184,6 +184,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_responses_that_wait_for_a_watch_arrive_as_one() {
+        let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
+        let mut stream = task.watch(CallOptions::default());
+        assert!(handle_next(&mut callers, &mut requests).is_none());
+        let response = WatchResponse { events: vec![Event::default()], ..<_>::default() };
+        for waiting in [3, 1] {
+            for _ in 0..waiting {
+                callers.send(1, Ok(response.clone()));
+            }
+            assert_eq!(stream.next().await.expect("a response").events.len(), waiting);
+        }
+        drop(callers);
+        assert_eq!(stream.next().await, Err(Error::Stopped));
+    }
+
+    #[tokio::test]
     async fn an_abandoned_call_is_forgotten() {
         let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
         let status = Request::Status(StatusRequest {});

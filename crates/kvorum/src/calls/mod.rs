@@ -7,3 +7,4 @@
 pub(crate) mod callers;
 mod leader;
 pub(crate) mod task;
+mod watch_queue;

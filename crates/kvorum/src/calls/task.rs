@@ -20,6 +20,7 @@ use api::{Error, Result};
 use recipes::Waiters;
 use tokio::sync::{mpsc, oneshot};
 
+use super::watch_queue::{Queued, WatchQueue, memory};
 use crate::transport::queue::{Fill, SharedUsage};
 
 /// A request to the task. Each call and each stream has an id of its own, from 1.
@@ -71,6 +72,8 @@ pub(crate) struct Stream {
     id: u64,
     sender: mpsc::UnboundedSender<TaskRequest>,
     queue: mpsc::UnboundedReceiver<Result<WatchResponse>>,
+    /// The responses that were taken from `queue`. They still count in `usage`.
+    waiting: WatchQueue,
     usage: SharedUsage,
     credentials: Option<Credentials>,
 }
@@ -130,7 +133,8 @@ impl TaskHandle {
         let (id, usage) = (self.next_id(), SharedUsage::new(WATCH_QUEUE_BYTES));
         let (answers, queue) = mpsc::unbounded_channel();
         let answers = WatchSender { queue: answers, usage: usage.clone(), requires_leader };
-        let stream = Stream { id, sender: self.sender.clone(), queue, usage, credentials };
+        let (sender, waiting) = (self.sender.clone(), WatchQueue::new());
+        let stream = Stream { id, sender, queue, waiting, usage, credentials };
         stream.send_to_task(TaskRequest::Open { id, answers });
         stream
     }
@@ -150,19 +154,30 @@ impl Stream {
     }
 
     /// Sends a request to the member.
-    pub(crate) fn send(&self, request: WatchRequest) {
+    pub(crate) fn send(&mut self, request: WatchRequest) {
+        if matches!(&request, WatchRequest::Create(create) if create.fragment) {
+            self.waiting.limit_to_fragments();
+        }
         let call = WatchCall { request, credentials: self.credentials.clone() };
         self.send_to_task(TaskRequest::Send { id: self.id, call });
     }
 
     /// The next response of the member. Nothing follows an error.
     pub(crate) async fn next(&mut self) -> Result<WatchResponse> {
+        if self.waiting.is_empty()
+            && let Some(result) = self.queue.recv().await
+        {
+            self.waiting.push(result);
+        }
+        while let Ok(result) = self.queue.try_recv() {
+            self.waiting.push(result);
+        }
         // The task closes the channel without sending an error only when the process is stopping.
-        let response = self.queue.recv().await.unwrap_or(Err(Error::Stopped))?;
-        if self.usage.subtract(size(&response)) {
+        let Queued { result, memory, .. } = self.waiting.pop().ok_or(Error::Stopped)?;
+        if self.usage.subtract(memory) {
             self.send_to_task(TaskRequest::Writable { id: self.id });
         }
-        Ok(response)
+        result
     }
 }
 
@@ -175,14 +190,9 @@ impl Drop for Stream {
 impl WatchSender {
     /// Queues a response for the caller. An error ends the stream.
     pub(super) fn send(&self, result: Result<WatchResponse>) -> Fill {
-        let fill = self.usage.add(result.as_ref().map_or(0, size));
+        let fill = self.usage.add(result.as_ref().map_or(0, memory));
         // This fails if the caller has dropped its stream; a `TaskRequest::End` then follows.
         let _ = self.queue.send(result);
         fill
     }
-}
-
-/// The approximate size of a response in memory.
-fn size(response: &WatchResponse) -> usize {
-    size_of_val(response) + size_of_val(&*response.events) + response.event_bytes()
 }

@@ -98,8 +98,11 @@ pub const WATCHES: usize = 10_000_000;
 /// are limited only by the member's memory and file handles.
 pub const RELAYED_SESSIONS: usize = 10_000;
 
-/// The number of events in one response to a watch that is catching up with history.
+/// The number of events at which a response to a watch takes no further revision.
 pub const WATCH_BATCH_EVENTS: usize = 1000;
+
+/// The estimated bytes of events at which a response to a watch takes no further revision.
+pub const WATCH_BATCH_BYTES: usize = 1024 * 1024;
 
 /// The bytes of events that wait for a slow client before its session is held.
 pub const WATCH_QUEUE_BYTES: usize = 4 * 1024 * 1024;

@@ -91,7 +91,7 @@ struct WatchLimits {
 const LIMITS: WatchLimits = WatchLimits {
     watches: limits::WATCHES,
     batch_events: limits::WATCH_BATCH_EVENTS,
-    batch_bytes: 1024 * 1024,
+    batch_bytes: limits::WATCH_BATCH_BYTES,
     live_events: 10 * limits::WATCH_BATCH_EVENTS,
     step_rows: 10 * limits::WATCH_BATCH_EVENTS,
     step_bytes: 1024 * 1024,
