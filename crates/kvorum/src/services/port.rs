@@ -10,7 +10,7 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use axum::Router;
 use futures_util::future::Either;
-use http::{Request, Response};
+use http::{Request, Response, Version};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -25,6 +25,7 @@ use super::{ClientName, Kv};
 use crate::metrics::Metrics;
 use crate::transport::authority::AnyAuthority;
 use crate::transport::bind::Listener;
+use crate::transport::cork::Cork;
 use crate::transport::descriptors::Share;
 use crate::transport::executor::{self, Calls};
 use crate::transport::meter::Metered;
@@ -176,7 +177,11 @@ impl Connection {
         let mut calls = Calls::default();
         let mut builder = Builder::new(calls.executor());
         port.transport.configure(&mut builder);
+        let cork = Cork::new(Metered::new(stream, permit, port.metrics.as_ref()));
         let service = service_fn(|mut request: Request<Incoming>| {
+            if request.version() == Version::HTTP_2 {
+                cork.enable();
+            }
             request.extensions_mut().insert(RemoteAddr(from));
             if let Some(name) = &tls {
                 request.extensions_mut().insert(Encrypted);
@@ -186,18 +191,18 @@ impl Connection {
             }
             port.answer(request)
         });
-        let stream = AnyAuthority::new(Metered::new(stream, permit, port.metrics.as_ref()));
+        let stream = AnyAuthority::new(cork.clone());
         let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
         let mut connection = std::pin::pin!(connection);
         let ended = tokio::select! {
-            ended = calls.run(connection.as_mut()) => Some(ended),
+            ended = cork.run(calls.run(connection.as_mut())) => Some(ended),
             () = stop.signaled() => None,
         };
         let ended = match ended {
             Some(ended) => ended,
             None => {
                 connection.as_mut().graceful_shutdown();
-                calls.run(connection).await
+                cork.run(calls.run(connection)).await
             }
         };
         if let Err(error) = ended {

@@ -7,6 +7,7 @@
 pub(crate) mod authority;
 pub(crate) mod bind;
 mod bundle;
+pub(crate) mod cork;
 pub(crate) mod descriptors;
 pub(crate) mod executor;
 mod idle;
