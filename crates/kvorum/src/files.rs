@@ -172,12 +172,22 @@ impl PartialFile {
             self.unsynced_bytes = 0;
             if self.syncer.is_none() {
                 let file = self.file.try_clone()?;
-                self.syncer = Some(Syncer::start(move || file.sync_all())?);
+                self.syncer = Some(Syncer::start(move || sync_and_evict(&file))?);
             }
             self.syncer.iter().for_each(Syncer::request);
         }
         Ok(())
     }
+}
+
+/// Syncs a file, and takes its pages out of the system's cache. A large backup would otherwise
+/// displace the database of a member on the same machine.
+fn sync_and_evict(file: &fs::File) -> io::Result<()> {
+    file.sync_all()?;
+    // The advice is optional, and macOS has no call for it.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
+    Ok(())
 }
 
 impl File for PartialFile {
