@@ -34,16 +34,18 @@ pub(crate) fn build(options: Options) -> Result<PathBuf> {
     let site = site(kind)?;
     if !options.page_only {
         // Pass the site to the program's build script, which would otherwise build it again.
-        run::run(&mut program_with(&site))?;
+        run::run(&mut program_with(&site, "release"))?;
         run::step("Built", &root::relative(&root::target().join("release/kvorum")));
     }
     Ok(site)
 }
 
-/// The command that builds an optimised program with this site in it.
-pub(crate) fn program_with(site: &Path) -> Command {
+/// The command that builds the program with this site in it, and with this profile of cargo.
+pub(crate) fn program_with(site: &Path, profile: &str) -> Command {
     let mut cargo = run::cargo();
-    cargo.args(["build", "--release", "--package", "kvorum"]).env("KVORUM_EMBED_SITE", site);
+    cargo
+        .args(["build", "--profile", profile, "--package", "kvorum"])
+        .env("KVORUM_EMBED_SITE", site);
     cargo
 }
 

@@ -9,6 +9,9 @@ use crate::packaging::{dist, package};
 use crate::test::tools;
 use crate::{build, root, run};
 
+/// The profile of the released program.
+const PROFILE: &str = "release-lto";
+
 /// Builds everything, and packs it into `target/dist`.
 pub(crate) fn dist() -> Result<()> {
     run::step("Step 1/4", "the page");
@@ -23,7 +26,7 @@ pub(crate) fn dist() -> Result<()> {
 
 /// Builds the program as it is released, with this site in it. Returns its path.
 pub(crate) fn program(site: &Path) -> Result<PathBuf> {
-    let mut cargo = build::program_with(site);
+    let mut cargo = build::program_with(site, PROFILE);
     let target = target();
     if let Some(target) = &target {
         compile::add_target(target)?;
@@ -31,7 +34,7 @@ pub(crate) fn program(site: &Path) -> Result<PathBuf> {
         cargo.args(["--target", target]);
     }
     run::run(&mut cargo)?;
-    Ok(root::target().join(target.unwrap_or_default()).join("release/kvorum"))
+    Ok(root::target().join(target.unwrap_or_default()).join(PROFILE).join("kvorum"))
 }
 
 /// The compilation target. On Linux the program is linked with musl, because the C library of
