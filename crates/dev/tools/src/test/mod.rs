@@ -9,6 +9,7 @@
 
 mod checkpoint;
 mod count;
+mod etcd_benchmark;
 mod etcd_suite;
 mod etcd_versions;
 mod figures;

@@ -2,7 +2,7 @@
 
 use super::round::{self, Round};
 use crate::test::steps::{IN_BROWSERS, MIXED, Need, PACKAGED, check, step_tests};
-use crate::test::wasm_pack;
+use crate::test::{etcd_benchmark, wasm_pack};
 use crate::test::{etcd_suite, etcd_versions, kubernetes, library, robustness, soak, upgrade};
 use crate::{next_build, verify};
 
@@ -27,7 +27,7 @@ const PRODUCTS: [(&str, &str); 7] = [
     ("stores", "edge fuzz-socket"),
     ("mixed", "mixed"),
     ("etcd", "clients etcd-suite etcd-versions fault-calls renewals robustness soak"),
-    ("etcd", "kubectl kubernetes kubernetes-load"),
+    ("etcd", "etcd-benchmark kubectl kubernetes kubernetes-load"),
 ];
 
 impl LongTest {
@@ -248,6 +248,13 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         unit: "tests",
         covers: &["crates", "tests/etcd/suite"],
         round: Round::Once(ETCD, etcd_suite::all),
+    },
+    LongTest {
+        name: "etcd-benchmark",
+        about: "etcd's own benchmark tool against Kvorum and etcd, which prints a table",
+        unit: "tests",
+        covers: &["crates", "tests/etcd/benchmark"],
+        round: Round::Once(ETCD, |it| check(|| etcd_benchmark::compare(it))),
     },
     LongTest {
         name: "etcd-versions",
