@@ -25,6 +25,7 @@ const STORE: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 4,
     reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
+    sweeps: false,
 };
 /// Password hashing rounds per turn.
 const HASH_ROUNDS: u64 = 100;

@@ -59,6 +59,7 @@ where
         job_steps: 4,
         reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
+        sweeps: false,
     };
     let opened = Opened::open(directory.clone(), LOG, worker, node::generation)?;
     let base = opened.base.expect("the log names a store");

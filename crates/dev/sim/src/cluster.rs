@@ -64,6 +64,8 @@ pub struct Settings {
     pub sleeps: Option<Retention>,
     /// Whether members [order the puts](Node::order_puts) of each key.
     pub orders_puts: bool,
+    /// Whether every second machine, from the first on, purges by sweeps, as a server does.
+    pub sweeps: bool,
 }
 
 impl Default for Settings {
@@ -83,6 +85,7 @@ impl Default for Settings {
             limits: StorageLimits::NATIVE,
             sleeps: None,
             orders_puts: false,
+            sweeps: false,
         }
     }
 }
@@ -169,7 +172,8 @@ impl Cluster {
 
     /// Adds a machine with an empty directory. `all` are the names of the initial members.
     pub fn add(&mut self, machine: &str, member: &str, cluster: &str, token: &str, all: &[String]) {
-        let disk = Disk::new(Image::new(), self.settings.has_lying_disks());
+        let mut disk = Disk::new(Image::new(), self.settings.has_lying_disks());
+        disk.files.store.sweeps = self.settings.sweeps && self.machines.len().is_multiple_of(2);
         let new = Machine::new(member, cluster, token, all, disk);
         let cluster_key = self.settings.cluster_key;
         self.machines

@@ -18,6 +18,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 3,
     reserve: storage::ReserveSize::Bytes(64 * 1024),
     resumes_copy: false,
+    sweeps: false,
 };
 
 /// How a host keeps its files.

@@ -440,6 +440,7 @@ impl Runner {
             ..defaults.limits
         };
         let settings = Settings {
+            sweeps: false,
             seed: number(args, "seed")?.unwrap_or(defaults.seed),
             latency_ms: number(args, "latency")?.unwrap_or(defaults.latency_ms),
             sync_ms: number(args, "sync")?.unwrap_or(defaults.sync_ms),

@@ -32,6 +32,7 @@ const STORE_WORKER: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 4,
     reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
+    sweeps: false,
 };
 
 /// Starts a cluster of one member, and waits until it serves. It ends with the hub.

@@ -84,6 +84,13 @@ impl Summary {
         }
     }
 
+    /// The target of the purge in progress, or else of the next one, and its next change to visit.
+    pub(crate) fn purge_position(&self) -> (i64, Revision) {
+        // A new purge starts at the previous target, not after it: tombstones were kept there.
+        let next = self.purge.next.unwrap_or(Revision::first(self.purge.target.max(0)));
+        (self.next_purge(), next)
+    }
+
     /// Whether the base holds compacted versions that can be removed now.
     #[must_use]
     pub fn needs_purge(&self) -> bool {
@@ -104,6 +111,13 @@ pub struct Purge {
     /// The next change to visit; `None` once the purge is complete.
     #[prost(message, optional, tag = "2")]
     pub next: Option<Revision>,
+}
+
+impl Purge {
+    /// A purge that was at `next`, and has now visited all changes up to revision `end`.
+    pub(crate) fn through(end: i64, target: i64, next: Revision) -> Self {
+        Self { target, next: (end < target).then(|| Revision::first(end + 1).max(next)) }
+    }
 }
 
 /// A sorted iterator over a base. It yields an error if the base cannot be read.

@@ -38,8 +38,8 @@ pub trait BaseWriter {
     /// Up to `count` of a key's oldest versions before a revision, in order.
     fn oldest_versions(&self, key: &[u8], end: Revision, count: usize) -> Result<Vec<KeyVersion>>;
 
-    /// Adds a change.
-    fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<()>;
+    /// Adds changes, which are in order.
+    fn insert_rows(&mut self, rows: &[(Revision, Bytes)]) -> Result<()>;
 
     /// Adds a version to the index.
     fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<()>;
@@ -142,7 +142,6 @@ pub struct Flush {
     /// The next version to write: a key, and the position in its list of versions; `None` after the
     /// last. Versions are written in the order of keys, so that the index is written sequentially.
     next_version: Option<(Bytes, usize)>,
-    buffer: Vec<u8>,
 }
 
 impl Flush {
@@ -150,7 +149,7 @@ impl Flush {
     #[must_use]
     pub fn new(layer: FrozenLayer) -> Self {
         let next_version = layer.changes.keys().next().map(|(key, _)| (key.clone(), 0));
-        Self { layer, rows_written: 0, next_version, buffer: Vec::new() }
+        Self { layer, rows_written: 0, next_version }
     }
 
     /// The layer that is being flushed.
@@ -167,23 +166,9 @@ impl Flush {
 
     /// Writes up to `limit` rows and versions.
     pub fn step(&mut self, writer: &mut impl BaseWriter, limit: usize) -> Result<()> {
-        let rows = self.layer.changes.rows(Revision::first(0));
-        let (mut remaining, mut bytes) = (limit, 0);
-        while let Some((at, row)) = rows.get(self.rows_written).filter(|_| remaining > 0) {
-            self.buffer.clear();
-            if self.layer.omits(&row.key, *at) {
-                // The flush that has failed may have committed this row.
-                bytes += purge_version(writer, &row.key, KeyVersion::of(*at, row))? as usize;
-            } else {
-                encode::row_value(row, &mut self.buffer);
-                writer.insert_row(*at, &self.buffer)?;
-                attach(writer, *at, row)?;
-            }
-            (self.rows_written, remaining, bytes) =
-                (self.rows_written + 1, remaining - 1, bytes + self.buffer.len());
-            if bytes >= STEP_BYTES {
-                return Ok(());
-            }
+        let mut remaining = limit - self.write_rows(writer, limit)?;
+        if self.rows_written < self.layer.len() {
+            return Ok(());
         }
         let Some((first, mut from)) = self.next_version.clone() else { return Ok(()) };
         for (key, versions) in self.layer.changes.keys_from(first) {
@@ -200,6 +185,30 @@ impl Flush {
         }
         self.next_version = None;
         Ok(())
+    }
+
+    /// Writes up to `limit` rows, or about [`STEP_BYTES`]. Returns their number.
+    fn write_rows(&mut self, writer: &mut impl BaseWriter, limit: usize) -> Result<usize> {
+        let rows = &self.layer.changes.rows(Revision::first(0))[self.rows_written..];
+        let (mut encoded, mut count, mut bytes) = (Vec::new(), 0, 0);
+        for (at, row) in rows.iter().take(limit) {
+            if self.layer.omits(&row.key, *at) {
+                // The flush that has failed may have committed this row.
+                bytes += purge_version(writer, &row.key, KeyVersion::of(*at, row))? as usize;
+            } else {
+                let value = encode::row_value(row);
+                bytes += value.len();
+                encoded.push((*at, value));
+                attach(writer, *at, row)?;
+            }
+            count += 1;
+            if bytes >= STEP_BYTES {
+                break;
+            }
+        }
+        writer.insert_rows(&encoded)?;
+        self.rows_written += count;
+        Ok(count)
     }
 }
 
@@ -230,20 +239,13 @@ const PURGED_BYTES_PER_ROW: u64 = 1024;
 ///               purge    │
 /// ```
 pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) -> Result<()> {
-    let Purge { target, next } = summary.purge;
-    let (target, mut next) = match next {
-        Some(next) => (target, next),
-        // Start at the previous target, not after it: that purge has kept its tombstones there.
-        None => (summary.compact_revision, Revision::first(target.max(0))),
-    };
+    let (target, mut next) = summary.purge_position();
     let end = target.min(summary.revision);
     let max_bytes = PURGED_BYTES_PER_ROW.saturating_mul(limit as u64).max(2 * STEP_BYTES as u64);
     let (mut rows, mut bytes) = (0, 0);
     while rows < limit && bytes < max_bytes {
         let Some((at, row)) = writer.row_from(next)?.filter(|(at, _)| at.main <= end) else {
-            let is_complete = end == target;
-            let next = (!is_complete).then(|| Revision::first(end + 1).max(next));
-            summary.purge = Purge { target, next };
+            summary.purge = Purge::through(end, target, next);
             return Ok(());
         };
         (rows, bytes) = (rows + 1, bytes + row.len() as u64);
@@ -293,8 +295,9 @@ pub fn fill(
     summary: &mut Summary,
     rows: impl IntoIterator<Item = (Revision, Bytes)>,
 ) -> Result<()> {
+    let rows = Vec::from_iter(rows);
+    writer.insert_rows(&rows)?;
     for (at, bytes) in rows {
-        writer.insert_row(at, &bytes)?;
         let (row, version) = index_entry(summary, at, bytes)?;
         writer.insert_version(&row.key, version)?;
         attach(writer, at, &row)?;

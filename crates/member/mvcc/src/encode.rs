@@ -39,10 +39,18 @@ pub(crate) fn row_key(version: KeyVersion, out: &mut Vec<u8>) {
 }
 
 /// Appends a row's value.
-pub(crate) fn row_value(row: &KeyValue, out: &mut Vec<u8>) {
+pub(crate) fn append_row_value(row: &KeyValue, out: &mut Vec<u8>) {
     match is_tombstone(row) {
         true => tombstone(row).encode_raw(out),
         false => row.encode_raw(out),
+    }
+}
+
+/// A row's value.
+pub(crate) fn row_value(row: &KeyValue) -> Bytes {
+    match is_tombstone(row) {
+        true => tombstone(row).encode_to_vec().into(),
+        false => row.encode_to_vec().into(),
     }
 }
 
@@ -74,7 +82,7 @@ mod tests {
     fn encoded(at: Revision, row: &KeyValue) -> Vec<u8> {
         let mut bytes = Vec::new();
         row_key(KeyVersion::of(at, row), &mut bytes);
-        row_value(row, &mut bytes);
+        append_row_value(row, &mut bytes);
         bytes
     }
 
@@ -97,7 +105,7 @@ mod tests {
         let lengths = [0, 1, 127, 128, 70_000];
         for row in lengths.map(|len| pair(vec![1; len])).into_iter().chain([deleted]) {
             let mut value = Vec::new();
-            row_value(&row, &mut value);
+            append_row_value(&row, &mut value);
             assert_eq!(encoded(at, &row).len() as u64, row_bytes(&row));
             assert_eq!(stored_bytes(value.len(), KeyVersion::of(at, &row)), row_bytes(&row));
             assert_eq!(read_row(at, value.clone().into()), Ok(row.clone()));

@@ -76,7 +76,7 @@ impl HashCursor {
             }
             bytes.clear();
             encode::row_key(version, &mut bytes);
-            encode::row_value(&row, &mut bytes);
+            encode::append_row_value(&row, &mut bytes);
             *hash = crc32c::crc32c_append(*hash, &bytes);
         }
         Ok(Some(self.hash))

@@ -120,18 +120,14 @@ pub fn history_row(at: Revision, row: &KeyValue) -> HistoryRow {
 /// Like [`history_row`], but it takes the value from `encoded` if that has the right encoding.
 fn encode_row(at: Revision, row: &KeyValue, encoded: Option<Bytes>) -> HistoryRow {
     let version = KeyVersion::of(at, row);
-    // With exact sizes, the vectors never grow, and become `Bytes` without another allocation.
+    // With its exact size, the vector never grows, and becomes `Bytes` without another allocation.
     let key_bytes = encode::stored_bytes(0, version) as usize;
     let value_bytes = encode::row_bytes(row) as usize - key_bytes;
     let mut key = Vec::with_capacity(key_bytes);
     encode::row_key(version, &mut key);
     // A restored row is longer if it has fields that this release does not know.
-    let value = encoded.filter(|encoded| encoded.len() == value_bytes).unwrap_or_else(|| {
-        let mut value = Vec::with_capacity(value_bytes);
-        encode::row_value(row, &mut value);
-        value.into()
-    });
-    HistoryRow { key: key.into(), value }
+    let value = encoded.filter(|encoded| encoded.len() == value_bytes);
+    HistoryRow { key: key.into(), value: value.unwrap_or_else(|| encode::row_value(row)) }
 }
 
 /// Decodes the revision from the key of a row. Fails if the key is malformed.

@@ -95,6 +95,7 @@ mod range_map;
 mod ranking;
 mod reclaimable;
 mod store;
+pub mod sweep;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod txn;

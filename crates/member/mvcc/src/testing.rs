@@ -13,6 +13,7 @@ use crate::base_writer::{BaseWriter, Flush, FrozenLayer, purge};
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
 use crate::store::Store;
+use crate::sweep::{SweepWriter, sweep};
 use crate::{Budget, TxnCursor, WriteTxn, encode};
 
 /// A base in memory, which is also its own writer. The store gets a clone after each job.
@@ -78,6 +79,19 @@ impl MemWorker {
         true
     }
 
+    /// Like [`Self::purge`], by a sweep if that is worthwhile.
+    pub fn sweep(&mut self, store: &mut Store, limit: usize) -> bool {
+        let mut summary = self.base.summary.clone();
+        if !summary.needs_purge()
+            || !sweep(&mut self.base, &mut summary, limit).expect("an in-memory base cannot fail")
+        {
+            return self.purge(store, limit);
+        }
+        self.base.summary = summary;
+        store.replace_base(Arc::new(self.base.clone()));
+        true
+    }
+
     /// Flushes and purges until nothing is left to do.
     pub fn flush_and_purge(&mut self, store: &mut Store) {
         self.flush(store, usize::MAX);
@@ -103,9 +117,11 @@ impl BaseWriter for MemBase {
         Ok(versions.take_while(|version| version.at < end).take(count).collect())
     }
 
-    fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
-        let old = self.rows.insert(at, Bytes::copy_from_slice(row));
-        assert!(old.is_none(), "a revision was written twice");
+    fn insert_rows(&mut self, rows: &[(Revision, Bytes)]) -> Result<(), Damage> {
+        assert!(rows.is_sorted_by(|a, b| a.0 < b.0), "the rows are out of order");
+        for (at, row) in rows {
+            assert!(self.rows.insert(*at, row.clone()).is_none(), "a revision was written twice");
+        }
         Ok(())
     }
 
@@ -131,6 +147,33 @@ impl BaseWriter for MemBase {
     fn detach(&mut self, lease: i64, key: &[u8], at: Revision) -> Result<(), Damage> {
         let removed = self.attached.remove(&(lease, Bytes::copy_from_slice(key), at));
         assert!(removed, "the row is missing from the lease index");
+        Ok(())
+    }
+}
+
+impl SweepWriter for MemBase {
+    fn version_count(&self) -> Result<u64, Damage> {
+        Ok(self.versions.len() as u64)
+    }
+
+    fn scan_versions(&self, mut visit: impl FnMut(&[u8], KeyVersion)) -> Result<(), Damage> {
+        self.versions.iter().for_each(|((key, _), version)| visit(key, *version));
+        Ok(())
+    }
+
+    fn remove_rows(
+        &mut self,
+        first: Revision,
+        last: Revision,
+        mut removes: impl FnMut(Revision, usize) -> bool,
+    ) -> Result<(), Damage> {
+        self.rows.retain(|at, row| !((first..=last).contains(at) && removes(*at, row.len())));
+        Ok(())
+    }
+
+    fn remove_versions(&mut self, removes: impl Fn(Revision) -> bool) -> Result<(), Damage> {
+        self.versions.retain(|(_, at), _| !removes(*at));
+        self.attached.retain(|(_, _, at)| !removes(*at));
         Ok(())
     }
 }

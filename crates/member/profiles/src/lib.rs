@@ -57,6 +57,7 @@ impl Server {
             job_steps: JOB_STEPS,
             reserve: ReserveSize::Bytes(limits.reserve_bytes()),
             resumes_copy: false,
+            sweeps: true,
         }
     }
 }
@@ -138,6 +139,7 @@ impl Wasm {
             job_steps: JOB_STEPS,
             reserve,
             resumes_copy: self.is_store,
+            sweeps: false,
         }
     }
 }

@@ -20,9 +20,11 @@ use mvcc::base::{SharedBase, Summary};
 use mvcc::base_writer::{self, Flush, FrozenLayer};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
+use mvcc::sweep::sweep;
 
 pub(crate) use self::reserve::RESERVE;
 use self::reserve::Reserve;
+use crate::IS_NATIVE;
 use crate::backing::regions::{STEPPED_SUMMARY_BYTES, scaled};
 use crate::backing::stamp::{self, LogProgress};
 use crate::directory::{Directory, name_of, numbered};
@@ -43,6 +45,10 @@ pub fn store_file(generation: u64) -> String {
 /// a whole transaction in its commit, which is a single step.
 const FLUSH_FACTOR: usize = 4;
 
+/// A sweep's transaction may be this many times larger than that of other jobs. It scans the whole
+/// index, which pays off only for many rows.
+const SWEEP_FACTOR: usize = 4;
+
 /// The options of a [`StoreWorker`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreWorkerOptions {
@@ -59,6 +65,9 @@ pub struct StoreWorkerOptions {
     /// Whether a copy of the current generation goes on after a restart, for a sync in each job.
     /// If [`StoreWorker::copied`] finds one at the start, no purge may run before it ends.
     pub resumes_copy: bool,
+    /// Whether a large purge [sweeps](mvcc::sweep) the tables while the disk has room. A sweep is
+    /// one long step, so only a store with a thread of its own can afford it.
+    pub sweeps: bool,
 }
 
 /// The state of a job after a step.
@@ -513,8 +522,14 @@ where
         mut change: Change,
         steps: usize,
     ) -> Outcome<Progress> {
-        if steps < self.options.job_steps && summary.needs_purge() {
-            let rows = self.step_rows();
+        let (job_steps, rows) = (self.options.job_steps, self.step_rows());
+        if IS_NATIVE && self.options.sweeps && steps == 0 && !self.reserve.is_short() {
+            let limit = SWEEP_FACTOR * job_steps * rows;
+            if change.writer(|writer| sweep(writer, &mut summary, limit))? {
+                return Ok(self.continue_with(Work::Purge { summary, change, steps: job_steps }));
+            }
+        }
+        if steps < job_steps && summary.needs_purge() {
             change.writer(|writer| base_writer::purge(writer, &mut summary, rows))?;
             return Ok(self.continue_with(Work::Purge { summary, change, steps: steps + 1 }));
         }

@@ -160,6 +160,11 @@ pub(crate) fn open<'a>(key: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], Damage>
     }
 }
 
+/// The length of a sealed value without its checksum.
+pub(crate) fn unsealed_length(sealed: &[u8]) -> usize {
+    sealed.len().saturating_sub(CHECKSUM_BYTES)
+}
+
 fn checksum(key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
     crc32c::crc32c_append(crc32c::crc32c(key), value).to_le_bytes()
 }

@@ -22,6 +22,7 @@ const STORE: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 3,
     reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
+    sweeps: false,
 };
 
 pub(crate) struct Member {

@@ -77,6 +77,7 @@ pub(crate) fn start(
             job_steps: 4,
             reserve: storage::ReserveSize::NONE,
             resumes_copy: false,
+            sweeps: false,
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).unwrap();
         let config = config(own, all.len(), rng);

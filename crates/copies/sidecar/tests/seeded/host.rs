@@ -129,6 +129,7 @@ impl Member {
             job_steps: 4,
             reserve: storage::ReserveSize::NONE,
             resumes_copy: false,
+            sweeps: false,
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).expect("open");
         let mut node = Node::new(config, 0, &opened.recovered, opened.base.clone()).expect("start");

@@ -116,6 +116,7 @@ impl Simulation {
         let learners = members[(plan.members - plan.learners) as usize..].to_vec();
         let (links, limits) = (plan.links, plan.limits);
         let settings = Settings {
+            sweeps: true,
             seed,
             latency_ms,
             sync_ms,

@@ -140,6 +140,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 4,
     reserve: storage::ReserveSize::NONE,
     resumes_copy: false,
+    sweeps: false,
 };
 
 fn run_job(store_worker: &mut StoreWorker<MemDirectory>, job: Job) -> Done {

@@ -357,6 +357,7 @@ fn piece() -> Vec<u8> {
         job_steps: 9,
         reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
+        sweeps: false,
     };
     let (mut store_worker, _) =
         StoreWorker::open(MemDirectory::new(), options, None).expect("open an empty store");

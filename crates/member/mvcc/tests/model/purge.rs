@@ -52,16 +52,21 @@ fn kept(changes: &BTreeSet<Change>, target: i64) -> BTreeSet<Change> {
     changes.iter().filter(is_kept).cloned().collect()
 }
 
-/// Runs the purge to its end, in steps of `limit`.
-fn purge(worker: &mut MemWorker, store: &mut Store, limit: usize) {
+/// Runs the purge to its end, in steps of `limit`. Each bit of `sweeps` makes a step a sweep.
+fn purge(worker: &mut MemWorker, store: &mut Store, limit: usize, mut sweeps: u8) {
     let state = |store: &Store| store.base().unwrap().summary().purge;
     let (mut before, mut state_before) = (changes(store), state(store));
     let expected = kept(&before, store.compact_revision());
-    while worker.purge(store, limit) {
+    while if sweeps % 2 == 1 { worker.sweep(store, limit) } else { worker.purge(store, limit) } {
+        sweeps = sweeps.rotate_right(1);
         let (now, state) = (changes(store), state(store));
         assert!(state != state_before, "a snapshot must notice that rows are gone");
         assert!(before.len() - now.len() <= 2 * limit, "the step is too large");
         assert_eq!(kept(&now, state.target), expected, "a key is lost, or has returned");
+        let next = state.next.map_or(state.target + 1, |next| next.main);
+        let is_repeated =
+            |key: &&[u8]| now.iter().filter(|it| it.1 == key && it.0 < next).count() > 1;
+        assert!(!KEYS.iter().any(is_repeated), "the purge has passed an obsolete version");
         (before, state_before) = (now, state);
     }
     assert_eq!(before, expected);
@@ -100,6 +105,7 @@ proptest! {
     #[test]
     fn each_step_of_a_purge_leaves_a_consistent_base(
         rounds in prop::collection::vec((writes(), 0..10_i64, 1..50_usize), 1..4),
+        sweeps in prop_oneof![Just(0), Just(u8::MAX), any::<u8>()],
     ) {
         let (mut store, mut worker) = (Store::new(), MemWorker::default());
         for (writes, back, limit) in rounds {
@@ -108,7 +114,9 @@ proptest! {
             }
             if store.compact(store.revision() - back).is_ok() {
                 flush(&mut worker, &mut store);
-                purge(&mut worker, &mut store, limit);
+                purge(&mut worker, &mut store, limit, sweeps);
+                let rows = mvcc::history::rows_of(&**store.base().unwrap());
+                rows.for_each(|row| drop(row.expect("the rows add up to the summary")));
             }
         }
     }
@@ -125,5 +133,39 @@ fn only_a_large_row_takes_the_later_versions_of_its_key_along() {
         flush(&mut worker, &mut store);
         worker.purge(&mut store, 3);
         assert_eq!(changes(&store).iter().map(|change| change.0).collect::<Vec<_>>(), left);
+    }
+}
+
+/// A store whose keys were put in this many rounds, and that is compacted and flushed.
+fn compacted(rounds: usize, bytes: usize) -> (Store, MemWorker) {
+    let (mut store, mut worker) = (Store::new(), MemWorker::default());
+    for key in KEYS.iter().cycle().take(rounds * KEYS.len()) {
+        write(&mut store, key, Some(bytes));
+    }
+    store.compact(store.revision()).unwrap();
+    flush(&mut worker, &mut store);
+    (store, worker)
+}
+
+#[test]
+fn a_sweep_is_limited_in_rows_and_in_bytes() {
+    for (bytes, removed) in [(1, 20), (4000, 10)] {
+        let (mut store, mut worker) = compacted(20, bytes);
+        worker.sweep(&mut store, 20);
+        assert_eq!(changes(&store).first().map(|change| change.0), Some(2 + removed));
+    }
+}
+
+#[test]
+fn a_sweep_skips_live_rows_unless_the_index_is_too_large_for_its_window() {
+    for (keys, is_done) in [(160, true), (161, false)] {
+        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        for key in 0..keys {
+            store.put(&PutRequest { key: key.to_string().into(), ..<_>::default() }).unwrap();
+        }
+        store.compact(store.revision()).unwrap();
+        flush(&mut worker, &mut store);
+        worker.sweep(&mut store, 10);
+        assert_eq!(!store.base().unwrap().summary().needs_purge(), is_done);
     }
 }

@@ -1,6 +1,7 @@
 //! Transactions that change a generation.
 
 use std::iter::repeat_n;
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use mvcc::base::{Damage, Summary};
 use mvcc::base_writer::{BaseWriter, FrozenLayer};
 use mvcc::{KeyVersion, Revision};
-use redb::{Durability, ReadableTable, Table, TableError, WriteTransaction};
+use redb::{Durability, Key as _, ReadableTable, Table, TableError, WriteTransaction};
 
 use super::{FIRST, Generation, open_peak, to_damage, to_file_error};
 use crate::IS_NATIVE;
@@ -249,6 +250,35 @@ pub(crate) struct ChangeWriter<'a> {
     pub(super) attached: Table<'a, Key, &'static [u8]>,
 }
 
+/// How entries are added at the end of a table.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Method {
+    /// One by one. Each searches the tree, and rewrites a page.
+    Insert,
+    /// Through a cursor, which fills one page after another.
+    Append,
+}
+
+/// The fewest rows of a step that are appended. The steps of wasm hosts are smaller: their files
+/// have little reserve, and a full one is freed less reliably if a cursor has laid out its pages.
+const APPENDED_ROWS_MIN: usize = 256;
+
+impl ChangeWriter<'_> {
+    /// Adds rows, which are in order.
+    pub(super) fn add_rows(
+        &mut self,
+        rows: &[(Revision, Bytes)],
+        method: Method,
+    ) -> Result<(), Damage> {
+        for (_, row) in rows {
+            self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES)?;
+        }
+        *self.changes += rows.len();
+        let sealed = rows.iter().map(|(at, row)| (row_key(*at), seal(&row_key(*at), row)));
+        insert_sorted(&mut self.rows, sealed, method, self.file_state)
+    }
+}
+
 impl BaseWriter for ChangeWriter<'_> {
     fn row_from(&self, from: Revision) -> Result<Option<(Revision, Bytes)>, Damage> {
         let mut rows = self.rows.range::<&[u8]>(row_key(from).as_slice()..).map_err(to_damage)?;
@@ -273,13 +303,11 @@ impl BaseWriter for ChangeWriter<'_> {
         Ok(versions)
     }
 
-    fn insert_row(&mut self, at: Revision, row: &[u8]) -> Result<(), Damage> {
-        self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES)?;
-        *self.changes += 1;
-        let key = row_key(at);
-        let sealed = seal(&key, row);
-        self.rows.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
-        self.file_state.check()
+    fn insert_rows(&mut self, rows: &[(Revision, Bytes)]) -> Result<(), Damage> {
+        self.add_rows(
+            rows,
+            if rows.len() < APPENDED_ROWS_MIN { Method::Insert } else { Method::Append },
+        )
     }
 
     fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<(), Damage> {
@@ -320,4 +348,36 @@ impl BaseWriter for ChangeWriter<'_> {
         self.attached.remove(attached_key(lease, key, at).as_slice()).map_err(to_damage)?;
         Ok(())
     }
+}
+
+/// Adds entries, which are in order. Only those above all in the table can be appended.
+pub(super) fn insert_sorted(
+    table: &mut Table<'_, Key, &'static [u8]>,
+    entries: impl Iterator<Item = (impl AsRef<[u8]>, Vec<u8>)>,
+    method: Method,
+    file_state: &FileState,
+) -> Result<(), Damage> {
+    let last = match method {
+        Method::Insert => None,
+        Method::Append => table.last().map_err(to_damage)?.map(|(key, _)| key.value().to_vec()),
+    };
+    let is_inserted = |key: &[u8]| {
+        method == Method::Insert
+            || last.as_ref().is_some_and(|last| Key::compare(key, last).is_le())
+    };
+    let mut entries = entries.peekable();
+    while let Some((key, sealed)) = entries.next_if(|(key, _)| is_inserted(key.as_ref())) {
+        table.insert(key.as_ref(), sealed.as_slice()).map_err(to_damage)?;
+        file_state.check()?;
+    }
+    if entries.peek().is_none() {
+        return Ok(());
+    }
+    let mut cursor = table.upper_bound_mut(Bound::<&[u8]>::Unbounded).map_err(to_damage)?;
+    for (key, sealed) in entries {
+        cursor.insert_before(key.as_ref(), sealed.as_slice()).map_err(to_damage)?;
+        file_state.check()?;
+    }
+    cursor.close().map_err(to_damage)?;
+    file_state.check()
 }

@@ -1,21 +1,15 @@
-//! Loads the rows of a backup in bulk. They are appended through a cursor, which fills one page
-//! after another, where an insert would search the tree and rewrite a page for each row. Their
-//! index is built from *runs*: the versions of many rows, sorted by key. So a page of the index is
-//! written once for each run, and not once for each version.
-
-use std::ops::Bound;
+//! Loads the rows of a backup in bulk. Their index is built from *runs*: the versions of many rows,
+//! sorted by key. So a page of the index is written once for each run, and not once for each
+//! version.
 
 use bytes::Bytes;
 use mvcc::base::{Damage, Summary};
 use mvcc::base_writer::{BaseWriter as _, index_entry};
 use mvcc::{KeyVersion, Revision};
-use redb::{Key as _, ReadableTable as _, Table};
+use redb::Key as _;
 
-use super::change::ChangeWriter;
-use super::to_damage;
-use crate::backing::FileState;
-use crate::backing::regions::STEPPED_ROW_BYTES;
-use crate::tables::{Key, row_key, seal, seal_version, version_key};
+use super::change::{ChangeWriter, Method, insert_sorted};
+use crate::tables::{Key, seal_version, version_key};
 
 /// An entry of the index: a key with its revision, and the version.
 type Entry = (Vec<u8>, KeyVersion);
@@ -44,11 +38,7 @@ impl ChangeWriter<'_> {
         rows: Vec<(Revision, Bytes)>,
         run: &mut Run,
     ) -> Result<(), Damage> {
-        rows.iter()
-            .try_for_each(|(_, row)| self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES))?;
-        let sealed = rows.iter().map(|(at, row)| (row_key(*at), seal(&row_key(*at), row)));
-        append(&mut self.rows, sealed, self.file_state)?;
-        *self.changes += rows.len();
+        self.add_rows(&rows, Method::Append)?;
         for (at, bytes) in rows {
             let (row, version) = index_entry(summary, at, bytes)?;
             if row.lease != 0 {
@@ -64,32 +54,7 @@ impl ChangeWriter<'_> {
     /// Adds a part of a sorted run to the index.
     pub(crate) fn load_versions(&mut self, entries: &[Entry]) -> Result<(), Damage> {
         *self.changes += entries.len();
-        let between = match self.versions.last().map_err(to_damage)? {
-            Some((last, _)) => {
-                entries.partition_point(|a| Key::compare(&a.0, last.value()).is_le())
-            }
-            None => 0,
-        };
-        let mut sealed = entries.iter().map(|(key, version)| (key, seal_version(key, *version)));
-        for (key, sealed) in sealed.by_ref().take(between) {
-            self.versions.insert(key.as_slice(), sealed.as_slice()).map_err(to_damage)?;
-            self.file_state.check()?;
-        }
-        append(&mut self.versions, sealed, self.file_state)
+        let sealed = entries.iter().map(|(key, version)| (key, seal_version(key, *version)));
+        insert_sorted(&mut self.versions, sealed, Method::Append, self.file_state)
     }
-}
-
-/// Adds entries in order, whose keys are above all in the table.
-fn append(
-    table: &mut Table<'_, Key, &'static [u8]>,
-    entries: impl Iterator<Item = (impl AsRef<[u8]>, Vec<u8>)>,
-    file_state: &FileState,
-) -> Result<(), Damage> {
-    let mut cursor = table.upper_bound_mut(Bound::<&[u8]>::Unbounded).map_err(to_damage)?;
-    for (key, sealed) in entries {
-        cursor.insert_before(key.as_ref(), sealed.as_slice()).map_err(to_damage)?;
-        file_state.check()?;
-    }
-    cursor.close().map_err(to_damage)?;
-    file_state.check()
 }

@@ -5,6 +5,7 @@
 
 mod change;
 mod load;
+mod sweep;
 mod view;
 
 use std::fmt;

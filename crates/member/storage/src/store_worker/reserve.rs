@@ -77,6 +77,11 @@ impl<F> Reserve<F> {
         }
     }
 
+    /// Whether a job has found no space, or the store's file cannot grow.
+    pub(super) fn is_short(&self) -> bool {
+        self.is_released || self.confined_at.is_some()
+    }
+
     /// Whether jobs have failed so often that their transactions can hardly become smaller.
     pub(super) fn is_exhausted(&self) -> bool {
         self.row_divisor > ROW_DIVISORS.1 / 2

@@ -15,6 +15,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 4,
     reserve: ReserveSize::NONE,
     resumes_copy: false,
+    sweeps: true,
 };
 
 const LONG_KEY_BYTES: usize = 1_000_000;

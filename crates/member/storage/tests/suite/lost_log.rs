@@ -22,6 +22,7 @@ fn open(directory: &MemDirectory) -> Result<Opened<MemDirectory>, OpenError> {
         job_steps: 1,
         reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
+        sweeps: false,
     };
     let generation = |log: &Recovered| Ok::<_, String>((!log.slots.is_empty()).then_some(1));
     Opened::open(directory.clone(), LOG, options, generation)

@@ -11,3 +11,4 @@ mod reserve;
 mod restore;
 mod std_fs;
 mod store_worker;
+mod sweep;

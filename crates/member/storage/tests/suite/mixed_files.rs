@@ -24,6 +24,7 @@ fn open(directory: &MemDirectory, log_id: u64) -> Result<Opened<MemDirectory>, O
         job_steps: 10,
         reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
+        sweeps: false,
     };
     let generation = |log: &Recovered| {
         Ok::<_, String>(log.slots.get(&GENERATION_SLOT).map(|number| number[0].into()))

@@ -17,6 +17,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 4,
     reserve: storage::ReserveSize::Bytes(8 * 1024 * 1024),
     resumes_copy: false,
+    sweeps: true,
 };
 
 type TestWorker = StoreWorker<FaultyDirectory<MemDirectory>>;

@@ -53,6 +53,7 @@ fn base_of(directory: &MemDirectory) -> Option<SharedBase> {
         job_steps: 1,
         reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
+        sweeps: false,
     };
     let generation = |log: &Recovered| Ok::<_, String>((!log.slots.is_empty()).then_some(1));
     let opened = Opened::open(directory.clone(), LogOptions::new(2, 0), options, generation);

@@ -150,6 +150,7 @@ fn a_large_range_is_the_same_on_two_threads() {
         job_steps: 1,
         reserve: storage::ReserveSize::NONE,
         resumes_copy: false,
+        sweeps: false,
     };
     let base =
         StoreWorker::open(directory, options, Some(1)).expect("the store").1.expect("a base");

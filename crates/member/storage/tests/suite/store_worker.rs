@@ -21,6 +21,7 @@ const OPTIONS: StoreWorkerOptions = StoreWorkerOptions {
     job_steps: 2,
     reserve: storage::ReserveSize::Bytes(1 << 20),
     resumes_copy: false,
+    sweeps: true,
 };
 
 /// `PROPTEST_CASES` overrides the number of cases.
@@ -384,8 +385,9 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn jobs_do_not_change_what_reads_return(actions in actions(), resumes_copy in any::<bool>()) {
-        let mut world = World::with(StoreWorkerOptions { resumes_copy, ..OPTIONS });
+    fn jobs_do_not_change_what_reads_return(actions in actions(), is_server in any::<bool>()) {
+        let options = StoreWorkerOptions { resumes_copy: !is_server, sweeps: is_server, ..OPTIONS };
+        let mut world = World::with(options);
         for action in &actions {
             world.apply(action)?;
         }
