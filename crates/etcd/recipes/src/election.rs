@@ -111,7 +111,9 @@ impl<M: Member> Observer<M> {
             };
             for changes in response.events.chunk_by(|a, b| a.kv.mod_revision == b.kv.mod_revision) {
                 changes.iter().for_each(|event| self.apply(event));
-                self.report(response.header);
+                // The response's own header has the last of its revisions.
+                let revision = changes[0].kv.mod_revision;
+                self.report(ResponseHeader { revision, ..response.header });
             }
         }
     }

@@ -131,6 +131,28 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_observer_gets_each_of_many_proclamations_with_its_own_revision() {
+    const VALUES: usize = 50;
+    let server = server::start_one().await;
+    let (client, lease) = (elections(server.channel()), grant(server.channel(), 600).await);
+    let campaign = election::CampaignRequest { name: "e".into(), lease, value: "first".into() };
+    let leader = client.clone().campaign(campaign).await.expect("campaign").into_inner().leader;
+    let name = election::LeaderRequest { name: "e".into() };
+    let mut observed = client.clone().observe(name).await.expect("a stream").into_inner();
+    timeout(WAIT, observed.message()).await.expect("no timeout").expect("the first value");
+    for value in 0..VALUES {
+        let (mut client, leader) = (client.clone(), leader.clone());
+        let proclaim = election::ProclaimRequest { leader, value: value.to_string().into() };
+        tokio::spawn(async move { client.proclaim(proclaim).await });
+    }
+    for _ in 0..VALUES {
+        let received = timeout(WAIT, observed.message()).await.expect("no timeout");
+        let response = received.expect("the stream is open").expect("a response");
+        assert_eq!(response.header.revision, response.kv.expect("a leader").mod_revision);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_waiters_of_a_lock_share_one_watch_and_take_turns() {
     const WAITERS: usize = 50;
     let server = server::start_one().await;
