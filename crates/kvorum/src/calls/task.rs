@@ -133,7 +133,7 @@ impl TaskHandle {
         let (id, usage) = (self.next_id(), SharedUsage::new(WATCH_QUEUE_BYTES));
         let (answers, queue) = mpsc::unbounded_channel();
         let answers = WatchSender { queue: answers, usage: usage.clone(), requires_leader };
-        let (sender, waiting) = (self.sender.clone(), WatchQueue::new());
+        let (sender, waiting) = (self.sender.clone(), WatchQueue::default());
         let stream = Stream { id, sender, queue, waiting, usage, credentials };
         stream.send_to_task(TaskRequest::Open { id, answers });
         stream
@@ -154,10 +154,7 @@ impl Stream {
     }
 
     /// Sends a request to the member.
-    pub(crate) fn send(&mut self, request: WatchRequest) {
-        if matches!(&request, WatchRequest::Create(create) if create.fragment) {
-            self.waiting.limit_to_fragments();
-        }
+    pub(crate) fn send(&self, request: WatchRequest) {
         let call = WatchCall { request, credentials: self.credentials.clone() };
         self.send_to_task(TaskRequest::Send { id: self.id, call });
     }

@@ -9,7 +9,7 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use api::Result;
-use api::limits::{FRAGMENT_BYTES, WATCH_BATCH_BYTES, WATCH_BATCH_EVENTS};
+use api::limits::{WATCH_BATCH_BYTES, WATCH_BATCH_EVENTS};
 use api::watch::WatchResponse;
 
 /// A response, or the error that ends the stream.
@@ -20,6 +20,7 @@ pub(super) struct Queued {
     event_bytes: usize,
 }
 
+#[derive(Default)]
 pub(super) struct WatchQueue {
     queue: VecDeque<Queued>,
     /// The number of responses that were popped, and so the position of the first in `queue`.
@@ -28,26 +29,9 @@ pub(super) struct WatchQueue {
     open: HashMap<i64, u64>,
     /// The watches whose last response was a fragment, so that their next one completes it.
     fragmented: BTreeSet<i64>,
-    /// The most bytes of events in a merged response.
-    max_bytes: usize,
 }
 
 impl WatchQueue {
-    pub(super) fn new() -> Self {
-        Self {
-            queue: VecDeque::new(),
-            popped: 0,
-            open: HashMap::new(),
-            fragmented: BTreeSet::new(),
-            max_bytes: WATCH_BATCH_BYTES,
-        }
-    }
-
-    /// Keeps merged responses smaller than a fragment, for a client that has asked for fragments.
-    pub(super) fn limit_to_fragments(&mut self) {
-        self.max_bytes = FRAGMENT_BYTES - 1;
-    }
-
     pub(super) fn push(&mut self, result: Result<WatchResponse>) {
         let memory = result.as_ref().map_or(0, memory);
         let event_bytes = result.as_ref().map_or(0, WatchResponse::event_bytes);
@@ -102,7 +86,7 @@ impl WatchQueue {
         let old = &mut self.queue[(position - self.popped) as usize];
         let (Ok(merged), Ok(response)) = (&mut old.result, &mut new.result) else { return false };
         if merged.events.len() + response.events.len() > WATCH_BATCH_EVENTS
-            || old.event_bytes + new.event_bytes > self.max_bytes
+            || old.event_bytes + new.event_bytes > WATCH_BATCH_BYTES
         {
             return false;
         }
@@ -173,7 +157,7 @@ mod tests {
 
     #[test]
     fn the_responses_of_each_watch_are_merged_while_they_wait() {
-        let mut queue = WatchQueue::new();
+        let mut queue = WatchQueue::default();
         let popped = pass(&mut queue, [event(0, 5), event(1, 5), event(0, 6), event(1, 7)]);
         assert_eq!(popped, [(0, vec![5, 6]), (1, vec![5, 7])]);
         assert_eq!(pass(&mut queue, [event(1, 8), event(1, 9)]), [(1, vec![8, 9])]);
@@ -186,7 +170,7 @@ mod tests {
         let progress = [-1, 0, 1].map(|watch_id| without_events(watch_id, 5));
         for between in [created, canceled].into_iter().chain(progress) {
             let id = between.watch_id;
-            let popped = pass(&mut WatchQueue::new(), [event(0, 5), between, event(0, 6)]);
+            let popped = pass(&mut WatchQueue::default(), [event(0, 5), between, event(0, 6)]);
             assert_eq!(popped, [(0, vec![5]), (id, vec![]), (0, vec![6])]);
         }
     }
@@ -194,7 +178,7 @@ mod tests {
     #[test]
     fn no_fragment_is_merged_even_if_the_earlier_ones_were_sent() {
         let fragment = WatchResponse { fragment: true, ..event(0, 5) };
-        let mut queue = WatchQueue::new();
+        let mut queue = WatchQueue::default();
         assert_eq!(lengths(&pass(&mut queue, [event(0, 4), fragment.clone(), fragment])), [1; 3]);
         let rest = [without_events(0, 4), event(0, 5), event(0, 6), event(0, 7)];
         assert_eq!(lengths(&pass(&mut queue, rest)), [0, 1, 2]);
@@ -202,18 +186,16 @@ mod tests {
 
     #[test]
     fn a_merged_response_is_limited_in_events_and_in_bytes() {
-        let mut queue = WatchQueue::new();
+        let mut queue = WatchQueue::default();
         let many = (0..2500).map(|revision| event(0, revision));
         assert_eq!(lengths(&pass(&mut queue, many)), [1000, 1000, 500]);
-        let five = |bytes| (0..5).map(move |revision| large_event(revision, bytes));
-        assert_eq!(lengths(&pass(&mut queue, five(WATCH_BATCH_BYTES / 3))), [2, 2, 1]);
-        queue.limit_to_fragments();
-        assert_eq!(lengths(&pass(&mut queue, five(FRAGMENT_BYTES / 3))), [2, 2, 1]);
+        let large = (0..5).map(|revision| large_event(revision, WATCH_BATCH_BYTES / 3));
+        assert_eq!(lengths(&pass(&mut queue, large)), [2, 2, 1]);
     }
 
     #[test]
     fn an_error_follows_the_events_before_it() {
-        let mut queue = WatchQueue::new();
+        let mut queue = WatchQueue::default();
         queue.push(Ok(event(0, 5)));
         queue.push(Err(Error::NoLeader));
         let results = Vec::from_iter(std::iter::from_fn(|| Some(queue.pop()?.result)));

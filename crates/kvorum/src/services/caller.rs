@@ -34,7 +34,7 @@ impl recipes::Member for Caller {
     }
 
     fn watch(&self, create: WatchCreateRequest) -> Stream {
-        let mut stream = self.task.watch(self.options.clone());
+        let stream = self.task.watch(self.options.clone());
         stream.send(WatchRequest::Create(create));
         stream
     }
