@@ -388,15 +388,16 @@ where
         let free = dir.as_deref().and_then(files::free_bytes);
         // This fails if the node has ended, and then the queue ends too.
         let _ = free.map(|bytes| sender.send(Ok(DiskEvent::DiskFree(bytes))));
+        free
     };
-    measure();
+    store_worker.set_disk_free(measure());
     loop {
         let job = match job_queue.recv_timeout(MEASURE_INTERVAL) {
             Ok(StoreWork::Job(job)) => job,
             Ok(StoreWork::Seal) => return Ok(store_worker.seal()?),
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
             Err(RecvTimeoutError::Timeout) => {
-                measure();
+                store_worker.set_disk_free(measure());
                 continue;
             }
         };
@@ -415,7 +416,7 @@ where
         if matches!(done, Done::Base(_)) {
             member_dir.with(|dir| dir.use_generation(store_worker.generations().0));
         }
-        measure();
+        store_worker.set_disk_free(measure());
         let copied = store_worker.copied();
         metrics.set_defrag_progress(copied.unwrap_or_default());
         copying = copied.map(|(done, total)| {

@@ -213,7 +213,7 @@ impl Flush {
 }
 
 /// A row of this size has a page of the file to itself, so its removal rewrites no other row.
-const LARGE_ROW_BYTES: usize = 2048;
+pub(crate) const LARGE_ROW_BYTES: usize = 2048;
 
 /// The most versions of a key that a purge removes at once.
 const PURGED_VERSIONS_MAX: usize = 32;

@@ -14,6 +14,7 @@
 //! ```
 
 use crate::base::{Damage, Purge, Summary};
+use crate::base_writer::{LARGE_ROW_BYTES, STEP_BYTES};
 use crate::encode;
 use crate::key_version::{KeyVersion, Revision};
 
@@ -47,12 +48,38 @@ const SCANNED_PER_REMOVED_MAX: u64 = 16;
 /// The bytes of rows that a sweep may remove for each row of its limit.
 const BYTES_PER_ROW: u64 = 2048;
 
+/// The bytes of remaining rows that a sweep may rewrite for each row of its limit. Their old pages
+/// are free only after the commit, so the file grows by as much.
+const REWRITTEN_BYTES_PER_ROW: u64 = 256;
+
+/// The size of a page that small rows share.
+const PAGE_BYTES: u64 = 4096;
+
 /// A sweep checks its bytes so many times in a full window.
 const CHUNKS: usize = 1000;
 
 /// Rows whose main revisions differ by more than this are sought anew, which costs less than
 /// reading the rows between them.
 const GAP_MAX: i64 = 4;
+
+/// The outcome of a [`sweep`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Swept {
+    /// Nothing was changed, because the index is too large for the changes to purge.
+    Declined,
+    /// The window has ended too early to pay for the scan. The rest is better purged row by row.
+    Sparse,
+    /// The window was worth its scan, or was the last.
+    Dense,
+}
+
+/// The bytes of the rows that a sweep has passed.
+#[derive(Default)]
+struct RowBytes {
+    removed: u64,
+    /// An estimate for the rows that stay, and share a page with a removed one.
+    rewritten: u64,
+}
 
 /// A version that no read and no watch can reach any more.
 #[derive(Clone, Copy)]
@@ -71,27 +98,28 @@ impl Obsolete {
 }
 
 /// Removes up to `limit` obsolete versions, or 2 KiB of rows for each, and updates the summary.
-/// Returns false, and changes nothing, if the index is too large for the changes to purge.
-pub fn sweep(writer: &mut impl SweepWriter, summary: &mut Summary, limit: usize) -> Result<bool> {
+pub fn sweep(writer: &mut impl SweepWriter, summary: &mut Summary, limit: usize) -> Result<Swept> {
     let (target, from) = summary.purge_position();
     let end = target.min(summary.revision);
     let max_bytes = BYTES_PER_ROW.saturating_mul(limit as u64);
+    let max_rewritten = REWRITTEN_BYTES_PER_ROW.saturating_mul(limit as u64).max(STEP_BYTES as u64);
     let versions = writer.version_count()?;
+    let pays_off = |removed: u64| versions <= SCANNED_PER_REMOVED_MAX.saturating_mul(removed);
     let usual_bytes = summary.bytes.checked_div(versions).unwrap_or(0).max(1);
     // Two versions can be due at one revision, and a window has to get past them.
     let rows = (max_bytes / usual_bytes).min(limit as u64).max(2);
     let revisions = u64::try_from(end - from.main + 1).unwrap_or(0);
-    if versions > SCANNED_PER_REMOVED_MAX.saturating_mul(rows.min(revisions)) {
-        return Ok(false);
+    if !pays_off(rows.min(revisions)) {
+        return Ok(Swept::Declined);
     }
 
     let rows = usize::try_from(rows).unwrap_or(limit);
     let obsolete = oldest_obsolete(writer, from, end, target, rows.saturating_add(1))?;
-    let (mut removed, mut bytes) = (Vec::new(), 0);
+    let (mut removed, mut bytes) = (Vec::new(), RowBytes::default());
     for chunk in obsolete[..rows.min(obsolete.len())].chunks((limit / CHUNKS).max(2)) {
-        bytes += remove_rows(writer, chunk)?;
+        remove_rows(writer, chunk, &mut bytes)?;
         removed.extend(chunk.iter().map(|obsolete| obsolete.version.at));
-        if bytes >= max_bytes {
+        if bytes.removed >= max_bytes || bytes.rewritten >= max_rewritten {
             break;
         }
     }
@@ -99,12 +127,13 @@ pub fn sweep(writer: &mut impl SweepWriter, summary: &mut Summary, limit: usize)
         removed.sort_unstable();
         writer.remove_versions(|at| removed.binary_search(&at).is_ok())?;
     }
-    summary.bytes = summary.bytes.saturating_sub(bytes);
+    summary.bytes = summary.bytes.saturating_sub(bytes.removed);
     summary.purge = match obsolete.get(removed.len()) {
         Some(left) => Purge { target, next: Some(left.due) },
         None => Purge::through(end, target, from),
     };
-    Ok(true)
+    let is_last = removed.len() == obsolete.len();
+    Ok(if is_last || pays_off(removed.len() as u64) { Swept::Dense } else { Swept::Sparse })
 }
 
 /// The first `count` versions to remove, in that order, for a purge that has reached `from` and can
@@ -148,17 +177,29 @@ fn oldest_obsolete(
     Ok(found)
 }
 
-/// Removes the rows of these versions. Returns the bytes by which the base shrinks.
-fn remove_rows(writer: &mut impl SweepWriter, obsolete: &[Obsolete]) -> Result<u64> {
+/// Removes the rows of these versions, and adds to `bytes`.
+fn remove_rows(
+    writer: &mut impl SweepWriter,
+    obsolete: &[Obsolete],
+    bytes: &mut RowBytes,
+) -> Result<()> {
     let mut versions = Vec::from_iter(obsolete.iter().map(|obsolete| obsolete.version));
     versions.sort_unstable_by_key(|version| version.at);
-    let mut bytes = 0;
     for run in versions.chunk_by(|a, b| b.at.main - a.at.main <= GAP_MAX) {
+        let mut shares_pages = false;
         writer.remove_rows(run[0].at, run[run.len() - 1].at, |at, length| {
+            let is_small = length < LARGE_ROW_BYTES;
+            shares_pages |= is_small;
             let index = run.binary_search_by_key(&at, |version| version.at);
-            bytes += index.map_or(0, |index| encode::stored_bytes(length, run[index]));
+            match index {
+                Ok(index) => bytes.removed += encode::stored_bytes(length, run[index]),
+                Err(_) if is_small => bytes.rewritten += length as u64,
+                Err(_) => {}
+            }
             index.is_ok()
         })?;
+        // The pages at both ends of a run also hold rows outside of it.
+        bytes.rewritten += if shares_pages { PAGE_BYTES } else { 0 };
     }
-    Ok(bytes)
+    Ok(())
 }

@@ -13,7 +13,7 @@ use crate::base_writer::{BaseWriter, Flush, FrozenLayer, purge};
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
 use crate::store::Store;
-use crate::sweep::{SweepWriter, sweep};
+use crate::sweep::{SweepWriter, Swept, sweep};
 use crate::{Budget, TxnCursor, WriteTxn, encode};
 
 /// A base in memory, which is also its own writer. The store gets a clone after each job.
@@ -83,7 +83,8 @@ impl MemWorker {
     pub fn sweep(&mut self, store: &mut Store, limit: usize) -> bool {
         let mut summary = self.base.summary.clone();
         if !summary.needs_purge()
-            || !sweep(&mut self.base, &mut summary, limit).expect("an in-memory base cannot fail")
+            || sweep(&mut self.base, &mut summary, limit).expect("an in-memory base cannot fail")
+                == Swept::Declined
         {
             return self.purge(store, limit);
         }

@@ -14,17 +14,16 @@
 
 mod checkpoint;
 mod reserve;
+mod sweep;
 
 use mvcc::Revision;
 use mvcc::base::{SharedBase, Summary};
 use mvcc::base_writer::{self, Flush, FrozenLayer};
 use mvcc::job::{Done, Job, Source};
 use mvcc::piece::{self, Rows};
-use mvcc::sweep::sweep;
 
 pub(crate) use self::reserve::RESERVE;
 use self::reserve::Reserve;
-use crate::IS_NATIVE;
 use crate::backing::regions::{STEPPED_SUMMARY_BYTES, scaled};
 use crate::backing::stamp::{self, LogProgress};
 use crate::directory::{Directory, name_of, numbered};
@@ -44,10 +43,6 @@ pub fn store_file(generation: u64) -> String {
 /// fit in one transaction, which is fastest. Very large layers are still split, because redb writes
 /// a whole transaction in its commit, which is a single step.
 const FLUSH_FACTOR: usize = 4;
-
-/// A sweep's transaction may be this many times larger than that of other jobs. It scans the whole
-/// index, which pays off only for many rows.
-const SWEEP_FACTOR: usize = 4;
 
 /// The options of a [`StoreWorker`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +92,10 @@ pub struct StoreWorker<D: Directory> {
     needs_empty_commit: bool,
     /// The size of the [regions](crate::backing::regions) of new generations, if they are small.
     step: Option<u64>,
+    /// The compact revision whose purge goes on row by row, because sweeps do not pay off or fit.
+    unswept_target: Option<i64>,
+    /// The free bytes of the disk, if the host measures them.
+    disk_free: Option<u64>,
     /// The log whose progress the generations record.
     pub(crate) log: Option<LogProgress>,
 }
@@ -191,6 +190,8 @@ where
             reserve: Reserve::new(),
             needs_empty_commit: false,
             step: None,
+            unswept_target: None,
+            disk_free: None,
             log: None,
         };
         let mut base = None;
@@ -371,10 +372,10 @@ where
             Job::Purge => {
                 self.free_unused_pages()?;
                 self.confine_job()?;
-                let store = self.current()?;
-                if !store.summary.needs_purge() {
+                if !self.current()?.summary.needs_purge() || self.try_sweep()? {
                     return self.done_with_base();
                 }
+                let store = self.current()?;
                 let (summary, change) = (store.summary.clone(), store.generation.change()?);
                 Ok(self.continue_with(Work::Purge { summary, change, steps: 0 }))
             }
@@ -522,14 +523,8 @@ where
         mut change: Change,
         steps: usize,
     ) -> Outcome<Progress> {
-        let (job_steps, rows) = (self.options.job_steps, self.step_rows());
-        if IS_NATIVE && self.options.sweeps && steps == 0 && !self.reserve.is_short() {
-            let limit = SWEEP_FACTOR * job_steps * rows;
-            if change.writer(|writer| sweep(writer, &mut summary, limit))? {
-                return Ok(self.continue_with(Work::Purge { summary, change, steps: job_steps }));
-            }
-        }
-        if steps < job_steps && summary.needs_purge() {
+        if steps < self.options.job_steps && summary.needs_purge() {
+            let rows = self.step_rows();
             change.writer(|writer| base_writer::purge(writer, &mut summary, rows))?;
             return Ok(self.continue_with(Work::Purge { summary, change, steps: steps + 1 }));
         }

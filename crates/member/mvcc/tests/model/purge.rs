@@ -169,3 +169,18 @@ fn a_sweep_skips_live_rows_unless_the_index_is_too_large_for_its_window() {
         assert_eq!(!store.base().unwrap().summary().needs_purge(), is_done);
     }
 }
+
+#[test]
+fn a_sweep_ends_once_it_has_rewritten_a_megabyte_of_remaining_rows() {
+    let (mut store, mut worker) = (Store::new(), MemWorker::default());
+    for number in 0..2000 {
+        let (key, value) = (format!("stays {number}").into(), vec![0; 1500].into());
+        store.put(&PutRequest { key, value, ..<_>::default() }).unwrap();
+        write(&mut store, KEYS[0], Some(1));
+    }
+    store.compact(store.revision()).unwrap();
+    flush(&mut worker, &mut store);
+    worker.sweep(&mut store, 4000);
+    let removed = 4000 - store.base().unwrap().rows(Revision::first(0)).count();
+    assert!((300..700).contains(&removed), "{removed} rows were removed");
+}

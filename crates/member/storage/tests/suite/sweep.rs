@@ -35,22 +35,23 @@ struct Member {
     worker: StoreWorker<Directory>,
     base: SharedBase,
     jobs: usize,
+    failed_jobs: usize,
 }
 
 impl Member {
     fn open(image: Image, options: StoreWorkerOptions) -> Self {
         let directory = FaultyDirectory::new(MemDirectory::with_files(image), Faults::default());
         let (worker, base) = StoreWorker::open(directory.clone(), options, Some(1)).unwrap();
-        Self { directory, worker, base: base.unwrap(), jobs: 0 }
+        Self { directory, worker, base: base.unwrap(), jobs: 0, failed_jobs: 0 }
     }
 
     fn purge(&mut self) -> Result<(), FileError> {
         while self.base.summary().needs_purge() {
             self.jobs += 1;
             assert!(self.jobs < 1000, "the purge does not end");
-            if let Done::Base(base) | Done::NoSpace { base: Some(base), .. } =
-                run(&mut self.worker, Job::Purge)?
-            {
+            let done = run(&mut self.worker, Job::Purge)?;
+            self.failed_jobs += usize::from(matches!(done, Done::NoSpace { .. }));
+            if let Done::Base(base) | Done::NoSpace { base: Some(base), .. } = done {
                 self.base = base;
             }
         }
@@ -99,6 +100,10 @@ fn compacted() -> Image {
         let lease = if number % 7 == 0 { LEASE } else { 0 };
         store.put(&PutRequest { key, value, lease, ..<_>::default() }).unwrap();
     }
+    compact_and_flush(store)
+}
+
+fn compact_and_flush(mut store: Store) -> Image {
     store.compact(store.revision() - 5).unwrap();
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
     let (mut worker, _) = StoreWorker::open(directory.clone(), SWEEPING, None).unwrap();
@@ -152,6 +157,33 @@ fn a_full_disk_does_not_stop_the_purge() {
     member.directory.set_capacity(Some(member.directory.used()));
     member.purge().unwrap();
     assert_eq!(member.tables(), purged(&image, ROW_BY_ROW).tables());
+}
+
+#[test]
+fn a_sweep_that_does_not_fit_is_no_full_disk() {
+    // Each page of rows has one that stays, so a sweep needs a new page for each.
+    let mut store = Store::new();
+    for number in 0..1200 {
+        let key = if number % 2 == 0 { name(0) } else { format!("stays {number}").into() };
+        store.put(&PutRequest { key, value: vec![0; 1500].into(), ..<_>::default() }).unwrap();
+    }
+    let image = compact_and_flush(store);
+    let reserve = storage::ReserveSize::NONE;
+    let options = StoreWorkerOptions { step_rows: 100, job_steps: 1, reserve, ..SWEEPING };
+    let mut member = Member::open(image, options);
+    member.directory.set_capacity(Some(member.directory.used()));
+    member.purge().unwrap();
+    assert!(member.jobs > 3, "sweeps alone have finished the purge");
+    assert_eq!(member.failed_jobs, 0);
+}
+
+#[test]
+fn a_disk_with_little_free_space_is_not_swept() {
+    let image = compacted();
+    let mut member = Member::open(image.clone(), SWEEPING);
+    member.worker.set_disk_free(Some(500_000_000));
+    member.purge().unwrap();
+    assert_eq!(member.jobs, purged(&image, ROW_BY_ROW).jobs);
 }
 
 #[test]
