@@ -6,7 +6,7 @@
 //!  popped   a:5,6     b:5,6     progress  a:7,8
 //! ```
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use api::Result;
 use api::limits::{WATCH_BATCH_BYTES, WATCH_BATCH_EVENTS};
@@ -26,7 +26,7 @@ pub(super) struct WatchQueue {
     /// The number of responses that were popped, and so the position of the first in `queue`.
     popped: u64,
     /// For each watch, the position of the response that can take its next events.
-    open: HashMap<i64, u64>,
+    open: BTreeMap<i64, u64>,
     /// The watches whose last response was a fragment, so that their next one completes it.
     fragmented: BTreeSet<i64>,
 }
@@ -45,7 +45,7 @@ impl WatchQueue {
                 self.open.insert(id, self.popped + self.queue.len() as u64);
             }
             // A creation, a cancellation or a progress response tells what was sent before it.
-            _ => self.open = HashMap::new(),
+            _ => self.open.clear(),
         }
         self.note_fragment(&new);
         self.queue.push_back(new);
