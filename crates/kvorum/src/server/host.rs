@@ -344,7 +344,7 @@ impl Host {
                 Some(hashed) = self.hashings.join_next() => {
                     self.handle(Input::Hashed(hashed.context("a password cannot be hashed")?));
                 }
-                () = sleep(wait) => self.handle(Input::Tick),
+                () = pause(wait) => self.handle(Input::Tick),
             }
             for (_, answer) in self.filter.as_mut().map(Filter::time_out).unwrap_or_default() {
                 self.callers.answer(answer.id, answer.result);
@@ -720,6 +720,12 @@ impl Host {
             role => tracing::info!(term = report.term, "this member is {role:?}"),
         }
     }
+}
+
+/// Waits until the node's next turn. If that is due, only the other tasks run first: tokio's timer
+/// would wait for its next millisecond, which is as long as a turn of a large read.
+async fn pause(wait: Duration) {
+    if wait.is_zero() { yield_now().await } else { sleep(wait).await }
 }
 
 /// Truncates a link's number to the node's 32 bits. An id repeats only after four billion links,

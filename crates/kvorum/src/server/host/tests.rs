@@ -247,3 +247,9 @@ async fn wait_for_report(node: &NodeHandle) {
         }
     }
 }
+
+#[test]
+fn a_turn_that_is_due_needs_no_timer() {
+    let without_timer = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+    without_timer.block_on(pause(Duration::ZERO));
+}
