@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::{Child, Command, Output};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -72,7 +72,7 @@ pub(super) fn compare(prepared: &Prepared) -> Result<()> {
             for (server, rates) in servers.iter().zip(&mut rates) {
                 let mut load = run::command(&benchmark);
                 load.args(["--endpoints", &server.url]).args(callers.split(' '));
-                rates.push(rate(&run::output(load.args(command.split(' ')))?).context(work)?);
+                rates.push(rate(&report(load.args(command.split(' ')))?).context(work)?);
             }
         }
         let [ours, theirs] = rates.map(median);
@@ -115,6 +115,14 @@ fn start(mut command: Command, dir: &Path, etcdctl: &Path) -> Result<Server> {
         sleep(START_PAUSE);
     }
     bail!("a server takes no put; see {}", log.display())
+}
+
+/// Runs the tool. Its log, which has a line for each connection, is shown only if it fails.
+fn report(load: &mut Command) -> Result<String> {
+    let Output { status, stdout, stderr } = load.output()?;
+    let log = String::from_utf8_lossy(&stderr);
+    ensure!(status.success(), "`{}` failed ({status}):\n{log}", run::line(load));
+    Ok(String::from_utf8_lossy(&stdout).into_owned())
 }
 
 /// The rate in the tool's last summary.
