@@ -188,12 +188,15 @@ mod tests {
         let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
         let mut stream = task.watch(CallOptions::default());
         assert!(handle_next(&mut callers, &mut requests).is_none());
-        let response = WatchResponse { events: vec![Event::default()], ..<_>::default() };
         for waiting in [3, 1] {
-            for _ in 0..waiting {
-                callers.send(1, Ok(response.clone()));
+            for watch_id in [0, 1].repeat(waiting) {
+                let events = vec![Event::default()];
+                callers.send(1, Ok(WatchResponse { watch_id, events, ..<_>::default() }));
             }
-            assert_eq!(stream.next().await.expect("a response").events.len(), waiting);
+            for watch_id in [0, 1] {
+                let response = stream.next().await.expect("a response");
+                assert_eq!((response.watch_id, response.events.len()), (watch_id, waiting));
+            }
         }
         drop(callers);
         assert_eq!(stream.next().await, Err(Error::Stopped));
