@@ -250,32 +250,19 @@ pub(crate) struct ChangeWriter<'a> {
     pub(super) attached: Table<'a, Key, &'static [u8]>,
 }
 
-/// How entries are added at the end of a table.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Method {
-    /// One by one. Each searches the tree, and rewrites a page.
-    Insert,
-    /// Through a cursor, which fills one page after another.
-    Append,
-}
-
 /// The fewest rows of a step that are appended. The steps of wasm hosts are smaller: their files
 /// have little reserve, and a full one is freed less reliably if a cursor has laid out its pages.
 const APPENDED_ROWS_MIN: usize = 256;
 
 impl ChangeWriter<'_> {
-    /// Adds rows, which are in order.
-    pub(super) fn add_rows(
-        &mut self,
-        rows: &[(Revision, Bytes)],
-        method: Method,
-    ) -> Result<(), Damage> {
+    /// Adds rows, which are in order, through a cursor.
+    pub(super) fn append_rows(&mut self, rows: &[(Revision, Bytes)]) -> Result<(), Damage> {
         for (_, row) in rows {
             self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES)?;
         }
         *self.changes += rows.len();
         let sealed = rows.iter().map(|(at, row)| (row_key(*at), seal(&row_key(*at), row)));
-        insert_sorted(&mut self.rows, sealed, method, self.file_state)
+        insert_sorted(&mut self.rows, sealed, self.file_state)
     }
 }
 
@@ -304,10 +291,17 @@ impl BaseWriter for ChangeWriter<'_> {
     }
 
     fn insert_rows(&mut self, rows: &[(Revision, Bytes)]) -> Result<(), Damage> {
-        self.add_rows(
-            rows,
-            if rows.len() < APPENDED_ROWS_MIN { Method::Insert } else { Method::Append },
-        )
+        if IS_NATIVE && rows.len() >= APPENDED_ROWS_MIN {
+            return self.append_rows(rows);
+        }
+        for (at, row) in rows {
+            self.file_state.check_fits(row.len(), STEPPED_ROW_BYTES)?;
+            *self.changes += 1;
+            let key = row_key(*at);
+            self.rows.insert(key.as_slice(), seal(&key, row).as_slice()).map_err(to_damage)?;
+            self.file_state.check()?;
+        }
+        Ok(())
     }
 
     fn insert_version(&mut self, key: &[u8], version: KeyVersion) -> Result<(), Damage> {
@@ -350,23 +344,17 @@ impl BaseWriter for ChangeWriter<'_> {
     }
 }
 
-/// Adds entries, which are in order. Only those above all in the table can be appended.
+/// Adds entries, which are in order. Those above all in the table are appended through a cursor,
+/// which fills one page after another, where an insert searches the tree and rewrites a page.
 pub(super) fn insert_sorted(
     table: &mut Table<'_, Key, &'static [u8]>,
     entries: impl Iterator<Item = (impl AsRef<[u8]>, Vec<u8>)>,
-    method: Method,
     file_state: &FileState,
 ) -> Result<(), Damage> {
-    let last = match method {
-        Method::Insert => None,
-        Method::Append => table.last().map_err(to_damage)?.map(|(key, _)| key.value().to_vec()),
-    };
-    let is_inserted = |key: &[u8]| {
-        method == Method::Insert
-            || last.as_ref().is_some_and(|last| Key::compare(key, last).is_le())
-    };
+    let last = table.last().map_err(to_damage)?.map(|(key, _)| key.value().to_vec());
+    let is_inside = |key: &[u8]| last.as_ref().is_some_and(|last| Key::compare(key, last).is_le());
     let mut entries = entries.peekable();
-    while let Some((key, sealed)) = entries.next_if(|(key, _)| is_inserted(key.as_ref())) {
+    while let Some((key, sealed)) = entries.next_if(|(key, _)| is_inside(key.as_ref())) {
         table.insert(key.as_ref(), sealed.as_slice()).map_err(to_damage)?;
         file_state.check()?;
     }

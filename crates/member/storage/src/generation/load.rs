@@ -8,7 +8,7 @@ use mvcc::base_writer::{BaseWriter as _, index_entry};
 use mvcc::{KeyVersion, Revision};
 use redb::Key as _;
 
-use super::change::{ChangeWriter, Method, insert_sorted};
+use super::change::{ChangeWriter, insert_sorted};
 use crate::tables::{Key, seal_version, version_key};
 
 /// An entry of the index: a key with its revision, and the version.
@@ -38,7 +38,7 @@ impl ChangeWriter<'_> {
         rows: Vec<(Revision, Bytes)>,
         run: &mut Run,
     ) -> Result<(), Damage> {
-        self.add_rows(&rows, Method::Append)?;
+        self.append_rows(&rows)?;
         for (at, bytes) in rows {
             let (row, version) = index_entry(summary, at, bytes)?;
             if row.lease != 0 {
@@ -55,6 +55,6 @@ impl ChangeWriter<'_> {
     pub(crate) fn load_versions(&mut self, entries: &[Entry]) -> Result<(), Damage> {
         *self.changes += entries.len();
         let sealed = entries.iter().map(|(key, version)| (key, seal_version(key, *version)));
-        insert_sorted(&mut self.versions, sealed, Method::Append, self.file_state)
+        insert_sorted(&mut self.versions, sealed, self.file_state)
     }
 }
