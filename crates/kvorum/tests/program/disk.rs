@@ -20,6 +20,7 @@ use crate::common::server::{Load, Server, assert_has_keys, get, leader, members,
 use crate::common::wait::{eventually, until_ok_every, wait_until};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
+const DISARMED: &str = "alarm NOSPACE disarmed for all members";
 
 /// Puts values of this size until the disk is full. Returns the number of acknowledged puts, and
 /// the error.
@@ -91,10 +92,15 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
 
     // A restart on the full disk must succeed, although starting needs some space, too.
     server.kill();
+    let logged = server.printed().len();
     server.start_and_wait().await;
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
-    let error = server.kv().put(put("more", "1")).await.expect_err("the alarm is still raised");
-    assert_eq!(error.message(), NO_SPACE);
+    // The alarm outlasts the restart, until the member disarms it after a pause.
+    let has_disarmed = async || server.printed()[logged..].contains(DISARMED);
+    match server.kv().put(put("more", "1")).await {
+        Err(error) => assert_eq!(error.message(), NO_SPACE),
+        Ok(_) => wait_until(has_disarmed, || server.printed()).await,
+    }
 
     let mut kv = server.kv();
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
@@ -103,7 +109,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
     disarm_until_writable(&server).await;
-    server.wait_until_printed("alarm NOSPACE disarmed for all members").await;
+    server.wait_until_printed(DISARMED).await;
     let value = "w".repeat(100_000);
     for n in 0..100 {
         let put = put(&format!("w{n:03}"), &value);
