@@ -5,6 +5,8 @@ use std::fs;
 use std::iter::repeat_n;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use api::Bytes;
@@ -42,29 +44,31 @@ async fn count(server: &Server, prefix: &str, end: &str) -> i64 {
 }
 
 async fn alarms(server: &Server) -> Vec<pb::AlarmMember> {
-    alarm(server, AlarmAction::Get).await
+    alarm(server, AlarmAction::Get, <_>::default()).await.expect("list the alarms")
 }
 
-async fn alarm(server: &Server, action: AlarmAction) -> Vec<pb::AlarmMember> {
-    let mut found = Vec::new();
-    let raised = match action {
-        // List the raised alarms, to clear each of them as `etcdctl alarm disarm` does.
-        AlarmAction::Deactivate => Box::pin(alarms(server)).await,
-        _ => vec![pb::AlarmMember::default()],
-    };
-    for pb::AlarmMember { member_id, alarm } in raised {
-        let request = pb::AlarmRequest { action: action.into(), member_id, alarm };
-        let answer = MaintenanceClient::new(server.channel()).alarm(request).await;
-        found.extend(answer.expect("alarm").into_inner().alarms);
+async fn alarm(
+    server: &Server,
+    action: AlarmAction,
+    pb::AlarmMember { member_id, alarm }: pb::AlarmMember,
+) -> Result<Vec<pb::AlarmMember>, Status> {
+    let request = pb::AlarmRequest { action: action.into(), member_id, alarm };
+    let answer = MaintenanceClient::new(server.channel()).alarm(request).await?;
+    Ok(answer.into_inner().alarms)
+}
+
+/// Clears each raised alarm, as `etcdctl alarm disarm` does, and puts a key.
+async fn disarm_and_put(server: &Server, key: &str, value: &str) -> Result<(), Status> {
+    for raised in alarm(server, AlarmAction::Get, <_>::default()).await? {
+        alarm(server, AlarmAction::Deactivate, raised).await?;
     }
-    found
+    server.kv().put(put(key, value)).await.map(drop)
 }
 
 /// Clears the alarms until a put succeeds, as an operator would.
-async fn disarm_until_writable(server: &Server) {
+async fn disarm_until_put(server: &Server, key: &str, value: &str) {
     until_ok_every(Duration::from_millis(200), async || {
-        alarm(server, AlarmAction::Deactivate).await;
-        let written = server.kv().put(put("again", "1")).await;
+        let written = disarm_and_put(server, key, value).await;
         written.map_err(|error| format!("{error}: {}", server.printed()))
     })
     .await;
@@ -108,15 +112,14 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     assert_eq!(deleted.deleted, acknowledged as i64);
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
-    disarm_until_writable(&server).await;
+    disarm_until_put(&server, "again", "1").await;
     server.wait_until_printed(DISARMED).await;
     let value = "w".repeat(100_000);
     for n in 0..100 {
-        let put = put(&format!("w{n:03}"), &value);
-        if kv.put(put.clone()).await.is_err() {
+        let key = format!("w{n:03}");
+        if kv.put(put(&key, &value)).await.is_err() {
             // The disk can fill up again until the changes before the deletion are flushed. Retry.
-            disarm_until_writable(&server).await;
-            kv.put(put).await.expect("space was freed");
+            disarm_until_put(&server, &key, &value).await;
         }
     }
     server.kill();
@@ -149,7 +152,7 @@ async fn the_cure_of_the_manual_works_on_small_disks_and_after_a_restore() {
             let compact =
                 pb::CompactionRequest { revision: deleted.header.revision, physical: true };
             server.kv().compact(compact).await.expect("compact");
-            disarm_until_writable(&server).await;
+            disarm_until_put(&server, "again", "1").await;
         }
     }
 }
@@ -230,17 +233,19 @@ async fn fill_at_once(names: &[&str], mib: u32) {
     // Enough concurrent writes to exceed the logs' reserves, but few enough for a slow machine.
     // A put can still time out on a busy one.
     let max_timeouts = 5;
+    let has_alarm = Arc::<AtomicBool>::default();
     let callers = (0..15).map(|caller| {
         let mut kv = servers[caller % servers.len()].kv();
-        let value = "v".repeat(1_500_000);
+        let (value, has_alarm) = ("v".repeat(1_500_000), has_alarm.clone());
         tokio::spawn(async move {
             let (mut acknowledged, mut retries, mut timeouts) = (0, 0, 0);
             loop {
                 let put = put(&format!("k{caller:02}/{acknowledged}"), &value);
+                let may_retry = !has_alarm.load(Ordering::Relaxed) && retries < 600;
                 match kv.put(put).await {
                     Ok(_) => acknowledged += 1,
                     // A member says this until it hears that the other disks are full too.
-                    Err(error) if error.message().ends_with("disk is full") && retries < 100 => {
+                    Err(error) if error.message().ends_with("disk is full") && may_retry => {
                         retries += 1;
                         tokio::time::sleep(Duration::from_millis(100)).await;
                     }
@@ -249,34 +254,38 @@ async fn fill_at_once(names: &[&str], mib: u32) {
                     {
                         timeouts += 1;
                     }
-                    Err(error) => return (acknowledged, timeouts > 0, error),
+                    Err(error) => {
+                        has_alarm.fetch_or(error.message() == NO_SPACE, Ordering::Relaxed);
+                        return (acknowledged, timeouts > 0, error);
+                    }
                 }
             }
         })
     });
     let callers: Vec<_> = callers.collect();
-    let (mut acknowledged, mut uncertain, mut has_alarm) = (0, 0, false);
+    let (mut acknowledged, mut uncertain) = (0, 0);
     for caller in callers {
         let (count, has_timed_out, error) = caller.await.expect("join the task");
         // Every client must be rejected for lack of space in the end. Once the callers of the other
         // members have stopped, their disks may have room again, and the alarm ends.
         let is_alarm = error.message() == NO_SPACE;
         assert!(is_alarm || error.message().ends_with("disk is full"), "{error}");
-        has_alarm |= is_alarm;
         acknowledged += count;
         uncertain += i64::from(has_timed_out);
     }
-    assert!(has_alarm && acknowledged > 20, "{acknowledged}");
+    assert!(has_alarm.load(Ordering::Relaxed) && acknowledged > 20, "{acknowledged}");
+    // A member that alone has a full disk may be left behind, and then answers no read.
+    let leader = &servers[leader(&servers).await];
     // A caller's last key may exist if a put of it has timed out.
-    let stored = count(&servers[0], "k", "l").await;
+    let stored = count(leader, "k", "l").await;
     assert!((acknowledged..=acknowledged + uncertain).contains(&stored), "{stored} {acknowledged}");
-    let mut kv = servers[0].kv();
+    let mut kv = leader.kv();
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
     let deleted = kv.delete_range(delete).await.expect("delete").into_inner();
     let revision = deleted.header.revision;
     kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("compact");
     for server in &servers {
-        disarm_until_writable(server).await;
+        disarm_until_put(server, "again", "1").await;
     }
 }
 
