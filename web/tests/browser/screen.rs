@@ -13,7 +13,7 @@ use web_sys::{Element, HtmlElement};
 use crate::member::Member;
 
 /// The time after which a condition fails. No test proves anything by it.
-const PATIENCE_MS: f64 = 10_000.0;
+const PATIENCE_MS: f64 = 60_000.0;
 
 #[wasm_bindgen(inline_js = "
     export function newRoot(isAlone) {

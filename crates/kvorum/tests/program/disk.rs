@@ -358,8 +358,9 @@ async fn a_member_without_room_for_a_snapshot_says_so_and_catches_up_later() {
     servers[2].start();
     servers[2].wait_until_printed("no space for the leader's snapshot: it needs about").await;
     servers[2].wait_until_printed("wiped-1 has").await;
-    let errors = servers[2].status().await.expect("a status").errors.concat();
-    assert!(errors.contains("a snapshot needs about"), "{errors}");
+    // The status has this only for a few seconds after each refusal of the snapshot.
+    let errors = async || servers[2].status().await.expect("a status").errors.concat();
+    eventually("the status", async || errors().await.contains("a snapshot needs about")).await;
     assert!(!servers[leader].printed().contains("sending a snapshot"));
 
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };

@@ -156,12 +156,12 @@ async fn an_observer_gets_each_of_many_proclamations_with_its_own_revision() {
 async fn the_waiters_of_a_lock_share_one_watch_and_take_turns() {
     const WAITERS: usize = 50;
     let server = server::start_one().await;
-    let lock = || LockRequest { name: "l".into(), lease: 0 };
-    let mut key = locks(server.channel()).lock(lock()).await.expect("lock").into_inner().key;
+    let lock = async || LockRequest { name: "l".into(), lease: grant(server.channel(), 600).await };
+    let mut key = locks(server.channel()).lock(lock().await).await.expect("lock").into_inner().key;
     let (mut waiters, puts) = (Vec::new(), async || server.metric("etcd_mvcc_put_total").await);
     for queued in 2..WAITERS as u64 + 2 {
-        let mut client = locks(server.channel());
-        waiters.push(tokio::spawn(async move { client.lock(lock()).await }));
+        let (mut client, request) = (locks(server.channel()), lock().await);
+        waiters.push(tokio::spawn(async move { client.lock(request).await }));
         eventually("the waiter's key is put", async || puts().await == queued).await;
     }
     // The first waiter follows the watch for all, so another has to take over.
