@@ -117,6 +117,8 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
     assert!(removed.code == Some(1) && removed.err.contains("no member has a key"), "{removed:?}");
 
     servers[2].start_and_wait().await;
+    // A hash is of the member's own store, so a linearizable read lets that catch up first.
+    wait_for_read(&servers[2], &[]);
     let hash = ["endpoint", "hashkv", "--rev", "630"];
     assert!(ctl(&servers[2], &hash).contains("3519986490"));
     check_upgraded(&servers, &[]).await;
@@ -267,7 +269,12 @@ async fn check_upgraded(servers: &[Server], login: &[&str]) {
 
 /// Waits by a read with a login, because authentication is enabled.
 fn wait_for_login(server: &Server) {
-    let read = ["--user", "root:secret", "get", "a"];
+    wait_for_read(server, &AS_ROOT);
+}
+
+/// Waits until a linearizable read succeeds.
+fn wait_for_read(server: &Server, login: &[&str]) {
+    let read = [login, &["get", "a"]].concat();
     until_ok_blocking(|| match ctl_at(&server.address(), &read, b"").code {
         Some(0) => Ok(()),
         _ => Err(format!("the server is not ready: {}", server.printed())),
