@@ -106,7 +106,7 @@ async fn a_replica_leaves_a_frozen_member_and_only_one_replica_finishes() {
     etcds[0].signal("CONT");
     etcds[1].signal("STOP");
     until_it_says(&etcds[2], "put a 2", "OK");
-    until_it_says(&replicas[0], "get a", "2");
+    until_it_says(&replicas[0], "get a", "a\n2\n");
     etcds[1].signal("CONT");
 
     until_it_says(&replicas[0], "follow finish", "accepts writes from now on");
@@ -138,7 +138,7 @@ async fn an_anonymous_client_never_acts_as_the_user_of_the_replicas_certificate(
     USERS.iter().for_each(|line| drop(run_line(&etcdctl, &etcd.address(), line)));
     let refused = ours.kv().put(put("a", "2")).await.expect_err("an anonymous put");
     assert_eq!(refused.message(), "etcdserver: user name is empty");
-    until_it_says(&ours, "--user root:secret get a", "1");
+    until_it_says(&ours, "--user root:secret get a", "a\n1\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -245,7 +245,7 @@ async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them
     ours.terminate();
     std::fs::remove_dir(file.with_extension("db.part")).expect("remove the directory");
     ours.start();
-    until_it_says(&ours, "get new", "1");
+    until_it_says(&ours, "get new", "new\n1\n");
     assert_eq!(value(&ours, "lost").await, "");
     assert!(ours.printed().contains(&format!("in the backup {}", file.display())));
 
@@ -293,7 +293,7 @@ async fn a_replica_without_the_flag_is_unhealthy_and_says_why() {
     source.kv().put(put("a", "1")).await.expect("put");
     let mut fed = replica(&source, &[]);
     fed.start();
-    until_it_says(&fed, "get a", "1");
+    until_it_says(&fed, "get a", "a\n1\n");
     assert_eq!(fed.metric("kvorum_follow_unfed").await, 0);
     fed.kill();
 
@@ -314,10 +314,10 @@ async fn a_chain_of_replicas_finishes_from_its_beginning() {
     first.kv().put(put("a", "1")).await.expect("put");
     let mut second = replica(&first, &[]);
     second.start();
-    until_it_says(&second, "get a", "1");
+    until_it_says(&second, "get a", "a\n1\n");
     let mut third = replica(&second, &[]);
     third.start();
-    until_it_says(&third, "get a", "1");
+    until_it_says(&third, "get a", "a\n1\n");
     let refused = try_ctl(&third, "follow finish");
     assert!(refused.err.contains("is a replica itself"), "{refused:?}");
     assert_eq!(try_ctl(&second, "alarm list").out, "");
