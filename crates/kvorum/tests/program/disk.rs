@@ -22,6 +22,7 @@ use crate::common::server::{Load, Server, assert_has_keys, get, leader, members,
 use crate::common::wait::{eventually, until_ok_every, wait_until};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
+const RAISED: &str = "alarm NOSPACE raised for member";
 const DISARMED: &str = "alarm NOSPACE disarmed for all members";
 
 /// Puts values of this size until the disk is full. Returns the number of acknowledged puts, and
@@ -90,7 +91,7 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     .await;
     assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
     assert!(server.printed().contains("delete keys and compact"), "{}", server.printed());
-    server.wait_until_printed("alarm NOSPACE raised for member").await;
+    server.wait_until_printed(RAISED).await;
     assert!(!server.has_exited(), "the member must survive on the space reserved for its log");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
 
@@ -100,10 +101,11 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     server.start_and_wait().await;
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
     // The alarm outlasts the restart, until the member disarms it after a pause.
-    let has_disarmed = async || server.printed()[logged..].contains(DISARMED);
+    let has_logged = |line| server.printed()[logged..].contains(line);
+    wait_until(async || has_logged(RAISED), || server.printed()).await;
     match server.kv().put(put("more", "1")).await {
         Err(error) => assert_eq!(error.message(), NO_SPACE),
-        Ok(_) => wait_until(has_disarmed, || server.printed()).await,
+        Ok(_) => wait_until(async || has_logged(DISARMED), || server.printed()).await,
     }
 
     let mut kv = server.kv();
