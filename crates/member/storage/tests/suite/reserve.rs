@@ -102,6 +102,23 @@ fn the_reserve_of_the_previous_run_is_freed() {
     install_base(&mut store, run(&mut store_worker, job));
 }
 
+/// A flush commits in steps, and the old reader would pin each page that they have rewritten.
+#[test]
+fn a_flush_that_fails_again_returns_a_new_reader() {
+    let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
+    let (mut store_worker, _) =
+        StoreWorker::open(directory.clone(), OPTIONS, None).expect("open an empty directory");
+    let mut store = Store::new();
+    let job = fill(&mut store, "a", 10);
+    install_base(&mut store, run(&mut store_worker, job));
+    directory.set_capacity(Some(directory.used()));
+    let larger_than_reserve = fill(&mut store, "b", 1500);
+    let first = run(&mut store_worker, larger_than_reserve.clone());
+    assert!(matches!(first, Done::NoSpace { base: None, .. }), "{first:?}");
+    let second = run(&mut store_worker, larger_than_reserve);
+    assert!(matches!(second, Done::NoSpace { base: Some(_), .. }), "{second:?}");
+}
+
 /// The store's file grows by doubling, which fails long before the disk is completely full.
 #[test]
 fn the_reserve_allows_deletions_on_a_full_disk() {
