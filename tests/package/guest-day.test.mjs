@@ -232,3 +232,19 @@ test('a guest is back in time after each incident, and knows what it has not sen
   }
   if (days > 1) assert.equal(played.size, Object.keys(INCIDENTS).length);
 });
+
+test('a guest that moves to another tab gives back each call that would wait', async () => {
+  const world = new World(1, true);
+  const page = new Page(world);
+  await within(world, 2000, page.open(), 'the first start');
+  world.setLine('cut');
+  assert.ok(await world.run(1000, () => page.state === 'connecting'));
+  const waiting = page.write();
+  await world.run(100);
+  // The member has not refused this one yet.
+  const onItsWay = page.write();
+  page.releaseCalls();
+  const writes = Promise.all([waiting, onItsWay, page.write()]);
+  assert.deepEqual(await within(world, 100, writes, 'the release'), Array(3).fill('not sent'));
+  await within(world, 1000, page.close(), 'the close');
+});

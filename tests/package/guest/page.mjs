@@ -142,6 +142,11 @@ export class Page {
     this.#heard.open();
   }
 
+  /** Begins a switch of tabs, as a term does that drains. */
+  releaseCalls() {
+    this.#guest.releaseCalls();
+  }
+
   haltAsRemoved() {
     this.#halt('the member has been permanently removed from the cluster');
   }
@@ -159,7 +164,7 @@ export class Page {
         () => undefined,
         (error) => error,
       );
-    const isUnsent = ['Offline', 'UserChanged'].includes(error?.kind);
+    const isUnsent = ['Offline', 'UserChanged', 'Closed'].includes(error?.kind);
     assert.equal(this.sent.filter((it) => it === request).length, isUnsent ? 0 : 1, error);
     return !error ? 'ok' : isUnsent ? 'not sent' : 'unknown';
   }

@@ -5,9 +5,9 @@ import { REAL_TIME } from '../client/time.js';
 /**
  * What happens to a call that needs the cluster. While the gate is `holding`, a call waits as long as
  * for an answer. `patient` lets it wait longer, for work that will end by itself. `draining` fails
- * new calls, and `closed` also those that wait.
+ * new calls, and `closed` also those that wait. `ended` is closed for good.
  *
- * @typedef {{ mode: 'open' } | { mode: 'holding' | 'patient' | 'draining' | 'closed', error: Error }} Position
+ * @typedef {{ mode: 'open' } | { mode: 'holding' | 'patient' | 'draining' | 'closed' | 'ended', error: Error }} Position
  */
 
 /** The time for which a member waits for an answer. It begins anew whenever data arrives. */
@@ -23,6 +23,7 @@ export class Gate {
 
   /** @param {Position} position */
   set(position) {
+    if (this.#position.mode === 'ended') return;
     if (this.#position.mode === 'patient') this.noteProgress();
     const hasChanged = position.mode !== this.#position.mode;
     this.#position = position;
@@ -31,13 +32,6 @@ export class Gate {
 
   noteProgress() {
     this.#progressAt = REAL_TIME.now();
-  }
-
-  /** Fails the calls that wait. @param {Error} error */
-  release(error) {
-    const position = this.#position;
-    this.set({ mode: 'closed', error });
-    this.set(position);
   }
 
   /**
@@ -58,7 +52,8 @@ export class Gate {
         REAL_TIME.clearTimeout(timer);
         if (signal?.aborted) reject(signal.reason);
         else if (position.mode === 'open') resolve();
-        else if (position.mode === 'closed' || leftMs <= 0) reject(position.error);
+        else if (position.mode === 'closed' || position.mode === 'ended') reject(position.error);
+        else if (leftMs <= 0) reject(position.error);
         else return void (timer = REAL_TIME.setTimeout(recheck, leftMs));
         this.#waiters.delete(recheck);
         return signal?.removeEventListener('abort', recheck);

@@ -194,9 +194,9 @@ export class Guest {
     else this.#release = void this.#release?.();
   }
 
-  /** Refuses the calls that wait for a connection, as a closed member does, so that another tab gets them. */
+  /** From now on refuses the calls that lack a connection, as a closed member does, so that another tab gets them. */
   releaseCalls() {
-    this.#gate.release(withOutcome(closedError(), true));
+    this.#gate.set({ mode: 'ended', error: withOutcome(closedError(), true) });
   }
 
   async close() {
@@ -251,7 +251,6 @@ export class Guest {
 
   /** @param {number} calledAt @param {AbortSignal} [signal] */
   async #untilConnected(calledAt, signal) {
-    if (this.#closed.signal.aborted) throw withOutcome(closedError(), true);
     this.hold(1);
     await this.#gate.pass(calledAt, signal).finally(() => this.hold(-1));
     signal?.throwIfAborted();
