@@ -2,12 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
 import { kindOfText } from '../../worker/package/client/error-kinds.js';
 import { pageOf } from '../lib/manual.mjs';
 import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 import { enableUsers, kvorum, project } from './installed.mjs';
 
 test('errors that share a code differ in their kind, which the manual lists', async (t) => {
@@ -78,4 +80,17 @@ scene('a put that is too large has one kind, whichever limit it meets', async (s
         notApplied: true,
       });
   }
+});
+
+test('a connection serves the next request after one that is too large', async (t) => {
+  const etcd = await kvorum.open({ listen: 'http://127.0.0.1:0' });
+  const socket = connect(new URL(etcd.url).port, '127.0.0.1');
+  t.after(() => socket.destroy() && etcd.close());
+  let answers = '';
+  socket.on('data', (data) => (answers += data));
+  for (const body of [' '.repeat(6e6), '{"key":"aw=="}']) {
+    const head = `POST /v3/kv/put HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: ${body.length}`;
+    socket.write(`${head}\r\n\r\n${body}`);
+  }
+  await until('both answers', () => /larger than max.*"revision":"2"/s.test(answers));
 });

@@ -304,13 +304,17 @@ async function probe(cluster, path, response) {
   }
 }
 
-async function bodyOf(request) {
+/** The rest of a body that is too large is read and dropped, or the connection's next request would hang. */
+function bodyOf(request) {
   const pieces = [];
   let bytes = 0;
-  for await (const piece of request) {
-    bytes += piece.length;
-    if (bytes > REQUEST_BYTES) throw tooLarge(bytes, REQUEST_BYTES);
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
+  return new Promise((resolve, reject) => {
+    request.on('data', (piece) => {
+      if (bytes > REQUEST_BYTES) return;
+      bytes += piece.length;
+      if (bytes > REQUEST_BYTES) reject(tooLarge(bytes, REQUEST_BYTES));
+      else pieces.push(piece);
+    });
+    request.on('end', () => resolve(Buffer.concat(pieces))).on('error', reject);
+  });
 }
