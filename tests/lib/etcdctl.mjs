@@ -20,7 +20,8 @@ const env = { PATH: process.env.PATH ?? '', HOME: process.env.HOME ?? '/' };
 
 /** What `kvorum ctl` prints: it has etcdctl's commands, and more. */
 export async function ctl({ url }, ...args) {
-  const flags = ['ctl', '--endpoints', url];
+  // Some other commands have no timeout unless they are given one.
+  const flags = ['ctl', '--endpoints', url, ...(args.includes('member') ? PATIENT : [])];
   const { stdout } = await promisify(execFile)(need('KVORUM_BIN'), [...flags, ...args], { env });
   return stdout;
 }

@@ -24,6 +24,7 @@ export const IN_FIREFOX = process.env.KVORUM_BROWSER === 'firefox';
 
 /** What a browser says of a socket or a page whose hub is gone. */
 export const HUB_GONE = [/WebSocket connection to .* failed/, /ERR_CONNECTION_REFUSED/,
+  /ERR_(CONNECTION_RESET|EMPTY_RESPONSE|CONTENT_LENGTH_MISMATCH|INCOMPLETE_CHUNKED_ENCODING)/,
   /can’t establish a connection to the server at ws/, /connection to ws.* was interrupted/];
 
 class Scene {

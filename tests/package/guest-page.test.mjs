@@ -32,25 +32,43 @@ async function start(stage) {
 const shows = (page, state) =>
   until(state, async () => (await page.evaluate('states.at(-1)')) === state);
 
+/** Runs in a page, and keeps the package's long timeouts from passing. guest-day.test.mjs tests those. */
+async function stopTimeouts() {
+  const { useTimers } = await import('/node_modules/kvorum/client/time.js');
+  useTimers({
+    now: () => 0,
+    setTimeout: (then, ms) => setTimeout(then, ms < 5000 ? ms : 2 ** 30),
+    clearTimeout: (timer) => clearTimeout(timer),
+  });
+}
+
+async function switchTo(page) {
+  await page.bringToFront();
+  await until('the handover', () => page.evaluate(ownsLock, 'd'));
+}
+
 scene('a switch of tabs is no outage, and takes a waiting put along', async (stage) => {
   const { server, line, tab } = await start(stage);
   const pages = [await tab(), await tab()];
+  for (const page of pages) await page.evaluate(stopTimeouts);
+  await switchTo(pages[1]);
+  await pages[1].evaluate("etcd.get('k')");
   for (const page of pages) await shows(page, 'connected');
   for (const page of pages) await page.evaluate("void (states = ['connected'])");
   for (const page of [...pages, ...pages]) {
-    await page.bringToFront();
+    await switchTo(page);
     await page.evaluate("etcd.put('k', '')");
   }
   for (const page of pages) assert.deepEqual(await page.evaluate('states'), ['connected']);
 
   line.cut(true);
   await shows(pages[1], 'connecting');
-  const put = pages[1].evaluate("etcd.put('k', 'late')");
-  await pages[0].bringToFront();
+  await pages[1].evaluate("void (globalThis.put = etcd.put('k', 'late'))");
+  await switchTo(pages[0]);
   // The line stays cut until the visible tab has served a read.
   await pages[0].evaluate("etcd.get('k', { serializable: true })");
   line.cut(false);
-  assert.equal((await put).revision, 6);
+  assert.equal((await pages[1].evaluate('put')).revision, 6);
   assert.equal(await server.etcdctl.value('k'), 'late');
 });
 
@@ -107,6 +125,7 @@ scene("a tab's unsent write is not sent as the next user of another tab", async 
     `(globalThis.link = '${link}', kvorum.open({ dir: 'd', join: () => link, interactive: true }))`;
   const pages = [await tab(open(await linkOf('ann'))), await tab(open(''))];
   const next = await linkOf('bo');
+  await switchTo(pages[1]);
   for (const page of pages) {
     await shows(page, 'connected');
     await page.evaluate('void (link = new Promise((resolve) => (globalThis.logIn = resolve)))');

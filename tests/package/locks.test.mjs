@@ -2,20 +2,34 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 
-import { sleep, until } from '../lib/until.mjs';
-import { kvorum, start } from './installed.mjs';
+import { PATIENCE_MS, sleep, until } from '../lib/until.mjs';
+import { kvorum, project, start } from './installed.mjs';
 
 const LOST = { kind: 'LockLost' };
 
-/** A client, and another one that sees what it leaves behind. */
+/** A client, and another one that sees what it leaves behind. Their clock stands still. */
 async function clients(t) {
-  const cluster = await start(t, { members: 1 });
-  return { cluster, etcd: cluster.connect(), other: cluster.client };
+  const clock = new kvorum.Clock();
+  const cluster = await start(t, { members: 1, clock });
+  return { clock, cluster, etcd: cluster.connect(), other: cluster.client };
 }
 
 const keysOf = async (etcd) => (await etcd.get('', { prefix: true })).count;
+
+// `connect` takes no clock, so its time is stopped here. After `CHECK_MS` of claim.js, the last check of a
+// lock would rely on the lease's deadline instead of the answer.
+const CHECK_MS = 2000;
+const time = join(project.dir, 'node_modules/kvorum/joined/client/time.js');
+(await import(pathToFileURL(time))).useTimers({
+  now: () => 0,
+  setTimeout: (then, ms) => setTimeout(then, ms === CHECK_MS ? PATIENCE_MS : ms),
+  clearTimeout,
+  setImmediate,
+});
 
 describe('locks', { concurrency: true }, () => {
   for (const [how, lose] of Object.entries({
@@ -94,9 +108,9 @@ describe('locks', { concurrency: true }, () => {
   });
 
   test('close from within the work ends, and keeps the lock under that work', async (t) => {
-    const { etcd, other } = await clients(t);
+    const { clock, etcd, other } = await clients(t);
     const work = async () => {
-      await etcd.close();
+      await Promise.all([etcd.close(), clock.advance(8000)]);
       return Boolean(await other.holder('job'));
     };
     assert.equal(await etcd.lock('job', work, { ttl: 6 }), true);

@@ -69,8 +69,8 @@ function roundsOf(etcd) {
       for await (const kvs of tenant(number).live('', { prefix: true, signal })) return kvs;
       return undefined;
     },
-    (number) => tenant(number).lock('lock', () => {}, { signal }),
-    async (number) => (await tenant(number).present('here', '', { signal })).leave(),
+    (number) => tenant(number).lock('lock', () => {}, { signal, ttl: 600 }),
+    async (number) => (await tenant(number).present('here', '', { signal, ttl: 600 })).leave(),
   ];
 }
 

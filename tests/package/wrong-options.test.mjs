@@ -86,9 +86,9 @@ test('undefined means absent, and inherited options apply', async (t) => {
 test('calls that are made of other calls pass only what those take', async (t) => {
   const etcd = await open(t);
   const { signal } = new AbortController();
-  await (await etcd.campaign('e', '1', { ttl: 9, signal })).proclaim('2', { signal });
+  await (await etcd.campaign('e', '1', { ttl: 600, signal })).proclaim('2', { signal });
   assert.equal((await etcd.observe('e', { signal, onError() {} }).next()).value.value, '2');
-  await etcd.resumeLock('l', (await etcd.acquire('l', { ttl: 9 })).id, { signal });
+  await etcd.resumeLock('l', (await etcd.acquire('l', { ttl: 600 })).id, { signal });
   assert.equal(await etcd.take('k', { as: kvorum.json, signal }), undefined);
   await etcd.live('', { prefix: true, last: 1 })[Symbol.asyncIterator]().next();
   await etcd.compact(2, { physical: true, signal });

@@ -57,9 +57,11 @@ scene('the editor writes, asks and deletes by real keys and clicks', async (stag
     await press(tab, name);
   await holds('1');
   await tab.says('[data-field=facts]', /Version\s*8/);
+  await tab.says('[data-field=put-answer]', /saved/);
   await press(tab, 'Delete');
   await holds(undefined);
   await page.click('#undo');
+  await tab.says('[data-field=put-answer]', /^Restore/);
   await holds('1');
   await until('the value', async () => (await page.inputValue('#value')) === '1');
   await page.fill('#value', '9');

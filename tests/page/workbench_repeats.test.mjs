@@ -88,7 +88,7 @@ scene('a download loses no update after Load it, or after a later cut', async (s
 });
 
 scene('the undo of a folder goes on where it has stopped', async (stage) => {
-  stage.expects(...HUB_GONE);
+  stage.expects(...HUB_GONE, /WebSocket is already in CLOSING/);
   const fill = async (etcdctl) => {
     for (const hundreds of [1, 2, 3]) {
       const put = (_, n) => `put x/${hundreds * 100 + n} value-${hundreds * 100 + n}\n`;

@@ -13,11 +13,25 @@ import { need } from '../lib/env.mjs';
 import { startEtcd } from '../lib/etcd.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
-import { sleep } from '../lib/until.mjs';
+import { until } from '../lib/until.mjs';
 
 const MIB = 1024 * 1024;
-const main = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
-const start = (stage, options) => Stores.start(stage, { main, ...options });
+/** No `ttl` of this length ends during a scene, unless the scene lets it pass. */
+const TTL = 300;
+const source = (name) => readFile(new URL(name, import.meta.url), 'utf8');
+const files = {
+  'ahead.js': await source('ahead.js'),
+  'limits-worker.js': await source('limits-worker.js'),
+};
+const main = `
+  import { ahead } from 'ahead.js';
+  import worker, { Store as Base } from 'limits-worker.js';
+  export class Store extends ahead(Base) {}
+  export default worker;`;
+const start = (stage, options) => Stores.start(stage, { main, files, ...options });
+/** Lets `TTL` pass while nothing runs. */
+const passTtl = (stores) =>
+  stores.deploy({ vars: { ...stores.options.vars, AHEAD_MS: 1000 * (TTL + 1) } });
 const run = promisify(execFile);
 const keysOf = async (etcd, options) =>
   (await etcd.get('', { prefix: true, ...options })).kvs.map(({ key }) => key);
@@ -25,35 +39,34 @@ const keysOf = async (etcd, options) =>
 /** Changes a constant of the package, and deploys it. */
 async function setConstant(stores, file, name, value) {
   const path = join(stores.project.dir, 'node_modules/kvorum/cloudflare', file);
-  const source = await readFile(path, 'utf8');
-  await writeFile(path, source.replace(new RegExp(`(?<=${name} = )\\w+`), value));
+  const text = await readFile(path, 'utf8');
+  await writeFile(path, text.replace(new RegExp(`(?<=${name} = )\\w+`), value));
   await stores.deploy();
 }
 
 /** Puts a key that expires soon, one that expires late, and one with a short lease of its own. */
 async function putKeys(etcd) {
-  await etcd.put('code', '', { ttl: 3 });
+  await etcd.put('code', '', { ttl: TTL });
   await etcd.put('session', '', { ttl: 600 });
-  await etcd.put('own', '', { lease: (await etcd.call('lease/grant', { TTL: 3 })).ID });
+  await etcd.put('own', '', { lease: (await etcd.call('lease/grant', { TTL })).ID });
 }
 
 scene('a call does not wait for the expiry of other keys', async (stage) => {
   const stores = await start(stage, { vars: { STORE_HISTORY: 'all' } });
   const etcd = stores.client('a');
-  await stores.act('fill', 'a', 20_000, 10, { ttl: 15 });
-  await stores.kill();
-  await sleep(15_000);
-  await stores.run();
+  await stores.act('fill', 'a', 20_000, 10, { ttl: TTL });
+  await passTtl(stores);
+  const page = await stores.connect('a', 'read');
   assert.equal(await etcd.increment('hits', { ttl: 600 }), 1);
   assert.equal((await etcd.get('k/19999')).count, 0);
-  const page = await stores.connect('a', 'read');
   assert.equal(
     await page.stm(async (tx) => (await tx.get('hits')) && tx.get('k/19500')),
     undefined,
   );
   const { revision } = await etcd.put('k/19000', 'new');
   assert.ok((await etcd.get('k/', { prefix: true, countOnly: true, revision })).count > 1);
-  const exported = await stores.act('export', 'a');
+  // An export waits for the expiry of all keys, which may take longer than a request may wait.
+  const exported = await until('an export', () => stores.act('export', 'a'), 120_000);
   assert.equal(JSON.parse(exported.trimEnd().split('\n').at(-1)).keys, '2');
   assert.equal((await etcd.get('k/', { prefix: true, countOnly: true })).count, 1);
 });
@@ -64,14 +77,14 @@ scene('a restore revives no key whose ttl has passed, and etcd reads the backup'
   const first = await stores.act('backup', 'a');
   await stores.act('restore', 'early', first);
   const second = await stores.act('backup', 'early');
-  await sleep(3000);
+  await passTtl(stores);
   for (const file of [first, second]) {
     const etcd = stores.client('late');
     assert.deepEqual(await stores.act('restore', 'late', file), { revision: 5 });
     assert.deepEqual(await keysOf(etcd), ['own', 'session']);
     assert.deepEqual(await keysOf(etcd, { revision: 4 }), ['code', 'own', 'session']);
     const [{ lease }] = (await etcd.get('session')).kvs;
-    assert.ok((await etcd.call('lease/timetolive', { ID: lease })).TTL < 598);
+    assert.ok((await etcd.call('lease/timetolive', { ID: lease })).TTL < 600 - TTL);
   }
 
   const etcd = await startEtcd(stage);
@@ -100,7 +113,7 @@ scene('a restore from the archive revives no key whose ttl has passed', async (s
   const stores = await start(stage, { vars });
   await putKeys(stores.client('a'));
   await stores.client('a').archive();
-  await sleep(3000);
+  await passTtl(stores);
   const copy = stores.client('copy');
   assert.deepEqual(await copy.restoreArchive({ from: 'a', at: 4 }), { revision: 5 });
   assert.deepEqual(await keysOf(copy), ['own', 'session']);

@@ -79,7 +79,7 @@ scene('a put that makes a key expire sooner needs the permission to delete it', 
   const [worker, etcd] = [stores.client('lasting'), await stores.connect('lasting', 'write')];
   const refused = { code: 7, message: /may not make it expire sooner/ };
   const grant = (seconds) => etcd.lease(seconds, { keepAlive: false });
-  const lease = await grant(60);
+  const lease = await grant(400);
   await etcd.put('title', 'Plan');
   await etcd.put('session', '', { ttl: 600 });
   for (const key of ['title', 'session']) {
@@ -94,7 +94,7 @@ scene('a put that makes a key expire sooner needs the permission to delete it', 
     for (const write of writes) await assert.rejects(write(), refused, `${key}: ${write}`);
   }
   const queued = `queue/${BigInt(lease.id).toString(16)}`;
-  await etcd.put(queued, '', { ttl: 5 });
+  await etcd.put(queued, '', { ttl: 100 });
   await assert.rejects(etcd.call('lock/lock', { name: btoa('queue'), lease: lease.id }), DENIED);
   assert.equal((await worker.get('title')).kvs[0].lease, undefined);
 
