@@ -1,11 +1,13 @@
 // The tasks as in the exam, done with the commands of the usual courses, and with their mistakes.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 
 import { scene as anyScene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Learner, MANIFESTS, PREPARED_MS, SCENE_MS, ready } from './lib/learner.mjs';
 import { press } from './lib/page.mjs';
+import { NEAR_MISSES } from './lib/task_misses.mjs';
 
 const PKI = '/etc/kubernetes/pki/etcd';
 const TLS = `--cacert=${PKI}/ca.crt --cert=${PKI}/server.crt --key=${PKI}/server.key`;
@@ -375,3 +377,20 @@ scene('an API server that points to the wrong etcd works again in a lesson', asy
   await page.locator('[data-step=now]').waitFor();
   await until('kubectl to work', async () => /default/.test(await run('kubectl get ns')));
 });
+
+const LIST = readFileSync(new URL('../../web/lessons/list.txt', import.meta.url), 'utf8');
+
+for (const name of LIST.match(/(?<=^exam-).+(?=\.md$)/gm)) {
+  scene(`each check refuses a near miss in the task ${name}`, async (stage) => {
+    const task = await openTask(stage, name);
+    const refusing = new Set();
+    let checks;
+    for (const [work, signs] of await NEAR_MISSES[name](task)) {
+      await (Array.isArray(work) ? task.run(...work) : work());
+      await task.expect(signs);
+      checks = signs.length;
+      [...signs].forEach((sign, index) => sign === '✕' && refusing.add(index));
+    }
+    assert.equal(refusing.size, checks, 'a check has no near miss');
+  });
+}

@@ -57,14 +57,17 @@ class Host {
   }
 
   /** @param {string[]} words @param {string} documents @param {Io} io */
-  run(words, documents, io) {
-    return new Promise((resolve) => {
+  async run(words, documents, io) {
+    const code = await new Promise((resolve) => {
       const command = this.#model.run(now(), words, documents);
       this.#commands.set(command, { io, resolve });
       this.#drawing.ask(words);
       io.interrupted().then(() => this.#commands.delete(command) && this.#model.interrupt(command));
       this.#turn();
     });
+    // A task's check reads the facts next, and this command may have found the cache stale.
+    this.#draw();
+    return code;
   }
 
   stop() {
