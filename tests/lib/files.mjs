@@ -17,7 +17,7 @@ export class FileServer {
     const server = createServer(async ({ url }, response) => {
       const { pathname } = new URL(url, 'http://localhost');
       asked.push(pathname);
-      const path = join(dir, normalize(pathname), pathname.endsWith('/') ? 'index.html' : '');
+      const path = join(dir, normalize(decodeURIComponent(pathname)), pathname.endsWith('/') ? 'index.html' : '');
       try {
         const body = await readFile(path);
         response.writeHead(200, {

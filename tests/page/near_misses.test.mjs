@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 
 import { scene as anyScene } from '../lib/scene.mjs';
 import { showTree } from '../lib/keys.mjs';
+import { until } from '../lib/until.mjs';
 import { Learner, PREPARED_MS, SCENE_MS, ready } from './lib/learner.mjs';
 import { inSight, press } from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
@@ -169,3 +170,22 @@ scene(
     assert.match(page.url(), /~practice/);
   },
 );
+
+scene('a lesson inherits no command and no picked member from the last one', async (stage) => {
+  const { learner, tab, page, run, at, hint, done } = await open(stage, 'purpose');
+  await run('watch weather', 'lock door', 'vi /etc/kubernetes/manifests/etcd.yaml');
+  await learner.member('1');
+  await tab.section('Learn');
+  await press(tab, 'Watch and resume');
+  await at('Start one');
+  const left = '.jobs button, kvorum-manifest, [data-node][aria-pressed=true]';
+  await until('the last lesson to be gone', async () => (await page.locator(left).count()) === 0);
+  assert.equal(await run('get door/ --prefix'), '');
+  await run('put weather fog');
+  await hint(/No watch has seen that put/);
+
+  // A watch at one particular member counts, too.
+  const { revision } = JSON.parse(await run('put weather sun -w json')).header;
+  await run(`watch weather --endpoints=member://2 --rev=${revision}`);
+  await done(new RegExp(`reported the change at revision ${revision}\\.`));
+});

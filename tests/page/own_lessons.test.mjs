@@ -8,7 +8,8 @@ import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
-import { ready } from './lib/learner.mjs';
+import { PREPARED_MS, ready } from './lib/learner.mjs';
+import { press } from './lib/page.mjs';
 
 const lesson = (title) =>
   `# ${title}\n\nAn exercise.\n\n## Raise it\ntry: put flag up\nuntil: value flag = up | It is up\n\n` +
@@ -78,3 +79,39 @@ scene(
     await at(1, 'Raise it');
   },
 );
+
+scene('a lesson may have any name, and a host that has a page for each path', async (stage) => {
+  const dir = join(stage.dir, 'host');
+  await cp(need('KVORUM_SITE'), dir, { recursive: true });
+  await cp(join(dir, 'index.html'), join(dir, 'lessons/Übung 1.md'));
+  await writeFile(join(dir, 'lessons/Übung 1.txt'), lesson('A flag'));
+  await writeFile(join(dir, 'lessons/list.txt'), 'Übung 1.txt\n');
+  const tab = await (await stage.browser(stage.ends(await FileServer.start(dir)))).open('/?lesson');
+  await press(tab, 'A flag');
+  await tab.section('Keys');
+  await press(tab, 'Run put flag up');
+  await tab.says('[data-step=now] h3', /^Lower it/);
+  await tab.put('flag', 'half');
+  await tab.row('flag', 'half');
+  await tab.page.reload();
+  await tab.says('[data-step=now]:has(.goals) h3', /^Lower it/, PREPARED_MS);
+});
+
+scene('an embedded task takes the focus only when the reader goes to it', async (stage) => {
+  const dir = join(stage.dir, 'host');
+  await cp(need('KVORUM_SITE'), join(dir, 'kvorum'), { recursive: true });
+  await writeFile(
+    join(dir, 'index.html'),
+    `<!doctype html><title>A book</title><link rel="icon" href="data:,">
+    <script type="module" src="kvorum/assets/embed.js"></script>
+    <p style="height: 600px">A chapter.</p><kvorum-cluster lesson="exam-save"></kvorum-cluster>`,
+  );
+  const { page } = await (await stage.browser(stage.ends(await FileServer.start(dir)))).open('/');
+  const frame = page.frameLocator('iframe');
+  await frame.locator('.task').waitFor({ timeout: PREPARED_MS });
+  await frame.getByRole('textbox', { name: 'Command' }).waitFor();
+  const place = await page.evaluate(() => [scrollY, document.activeElement.tagName]);
+  assert.deepEqual(place, [0, 'BODY']);
+  for (const name of ['Hide', 'Terminal']) await frame.getByRole('button', { name }).click();
+  await frame.locator('kvorum-terminal input:focus').waitFor();
+});

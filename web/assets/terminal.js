@@ -5,6 +5,7 @@
 
 import { define, restoreEnded } from './manifest.js';
 import { continues, dropRestOfPaste, splitHereDocument, withPaste } from './paste.js';
+import { endWorkAtNextLesson, mayTakeFocus } from './terminal-lessons.js';
 import { loadModule } from '../scripts/wasm.js';
 
 const module = loadModule('terminal');
@@ -145,6 +146,7 @@ class Terminal extends HTMLElement {
     this.input.addEventListener('input', () => this.offer([]));
     this.input.addEventListener('paste', (event) => this.paste(event));
     this.say(WELCOME, 'note');
+    endWorkAtNextLesson(this);
     if (this.getAttribute('run')) this.send(this.getAttribute('run'));
     this.focus();
     this.shell().catch((error) => this.say(`The terminal has failed: ${error}\n`, 'err'));
@@ -152,15 +154,19 @@ class Terminal extends HTMLElement {
 
   /** The page removes the terminal at a logout, and nothing of it is left for the next user. */
   disconnectedCallback() {
-    this.typed = [];
-    this.sent = [];
-    this.front?.interrupt();
-    for (const stop of this.jobs.querySelectorAll('button')) stop.click();
+    this.endCommands();
     module.then(({ forget }) => forget());
   }
 
+  endCommands() {
+    this.typed = [];
+    this.sent = [];
+    this.front?.interrupt();
+    for (const stop of this.jobs.children) stop.job.interrupt();
+  }
+
   focus() {
-    this.input?.focus();
+    if (mayTakeFocus()) this.input?.focus();
   }
 
   /** Reads a line, runs its command, and begins again. */
@@ -198,6 +204,7 @@ class Terminal extends HTMLElement {
     job.isBehind = true;
     job.stop = document.createElement('button');
     job.stop.type = 'button';
+    job.stop.job = job;
     job.stop.textContent = line;
     job.stop.setAttribute('aria-label', `Stop ${line}`);
     job.stop.addEventListener('click', () => {

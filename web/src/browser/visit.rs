@@ -167,6 +167,11 @@ pub(crate) fn name_tab() {
     }
 }
 
+/// The name of the lesson in the page's URL, as its file has it. It is empty for their list.
+pub(crate) fn lesson() -> Option<String> {
+    parameter("lesson").map(|name| js_sys::decode_uri_component(&name).map_or(name, String::from))
+}
+
 /// The value of a query parameter of the page's URL, not decoded.
 pub(crate) fn parameter(wanted: &str) -> Option<String> {
     let query = query();

@@ -286,6 +286,11 @@ impl Live {
 #[component]
 pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
+    effect(move || {
+        // On a phone, the buttons of what was picked in the last lesson would cover the logs.
+        lessons.begun.track();
+        picked.set(None);
+    });
     let is_replaying = memo(move || live.player.is_playing());
     let page = page();
     // A server's data may be in production, so its page suggests no write.

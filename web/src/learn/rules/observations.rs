@@ -97,7 +97,7 @@ impl Observations {
         let fact = format!("last lease of {name}");
         if self.kept.get(&fact) == lease.to_string() && self.version(name).is_none() {
             let end = match has_ended {
-                true if self.kept.get("revoked lease") == format!("{lease:x}") => "revoked",
+                true if self.kept.get("revoked lease") == lease_id(lease) => "revoked",
                 true => "expired",
                 false => "deleted",
             };
@@ -117,14 +117,10 @@ impl Observations {
                 self.kept.count("deletions");
             }
             (Request::Compact(it), Ok(_)) => self.kept.set("compacted revision", it.revision),
-            (_, Ok(Response::LeaseGrant(it))) => self.set_lease("granted lease", it.id),
-            (Request::LeaseRevoke(it), Ok(_)) => self.set_lease("revoked lease", it.id),
+            (_, Ok(Response::LeaseGrant(it))) => self.kept.set("granted lease", lease_id(it.id)),
+            (Request::LeaseRevoke(it), Ok(_)) => self.kept.set("revoked lease", lease_id(it.id)),
             _ => {}
         }
-    }
-
-    fn set_lease(&mut self, fact: &str, id: i64) {
-        self.kept.set(fact, format!("{id:x}"));
     }
 
     fn read(&mut self, range: &RangeRequest, result: &Result<Response, Error>) {
@@ -260,6 +256,11 @@ impl Observations {
     }
 }
 
+/// The id of a lease, as etcdctl prints it.
+fn lease_id(lease: i64) -> String {
+    format!("{lease:016x}")
+}
+
 fn lease_suffix(lease: i64) -> String {
     format!("/{lease:x}")
 }
@@ -322,6 +323,18 @@ mod tests {
         assert_eq!(after.set_key("a", None), Some(7));
         after.set_end("a", 7, true);
         assert_eq!((facts(&after).get("end of a"), after.set_key("a", None)), ("expired", None));
+    }
+
+    #[test]
+    fn a_lease_has_the_id_that_etcdctl_prints() {
+        let mut observations = following("a");
+        observations.set_key("a", Some(version(2, "x", 0xab)));
+        let revoke = api::lease::LeaseRevokeRequest { id: 0xab }.into();
+        observations.answered(&revoke, &Ok(Response::LeaseRevoke(<_>::default())));
+        observations.set_key("a", None);
+        observations.set_end("a", 0xab, true);
+        assert_eq!(facts(&observations).get("revoked lease"), "00000000000000ab");
+        assert_eq!(facts(&observations).get("end of a"), "revoked");
     }
 
     #[test]

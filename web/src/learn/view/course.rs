@@ -91,7 +91,7 @@ impl Lessons {
     /// Shows the lessons if the page's address contains `lesson` or `lesson=NAME`. After a reload,
     /// that lesson goes on.
     pub fn show_if_requested(self) {
-        let name = visit::parameter("lesson");
+        let name = visit::lesson();
         let saved = storage::get_session(OPEN_STORAGE_KEY).filter(|_| visit::resumes_lesson());
         storage::set_session(OPEN_STORAGE_KEY, saved.as_deref());
         let saved = saved.and_then(|saved| serde_json::from_str::<(String, _)>(&saved).ok());
@@ -201,7 +201,7 @@ impl Lessons {
     }
 
     async fn read(self) {
-        let list = match browser::text::read(LIST_FILE).await {
+        let list = match read_text(LIST_FILE).await {
             Ok(list) => list,
             Err(why) => return self.all.set(vec![(LIST_FILE.into(), Err(why))]),
         };
@@ -235,9 +235,18 @@ fn read_finished() -> Vec<String> {
 /// Reads `NAME.md`, or else `NAME.txt`: generators such as mdBook publish no files of Markdown.
 async fn read_lesson(file: &str) -> Result<Lesson, String> {
     let path = format!("lessons/{file}");
-    let text = match browser::text::read(&path).await {
+    let text = match read_text(&path).await {
         Ok(text) => text,
-        Err(why) => browser::text::read(&path.replace(".md", ".txt")).await.or(Err(why))?,
+        Err(why) => read_text(&path.replace(".md", ".txt")).await.or(Err(why))?,
     };
     Lesson::parse(&text)
+}
+
+/// Reads a file of the lessons. Some hosts answer for a missing file with their first page.
+async fn read_text(path: &str) -> Result<String, String> {
+    let text = browser::text::read(path).await?;
+    match text.trim_start().get(..9).is_some_and(|start| start.eq_ignore_ascii_case("<!doctype")) {
+        true => Err(format!("there is no {path} (the host has sent a page)")),
+        false => Ok(text),
+    }
 }

@@ -56,13 +56,16 @@ impl MemberSessions {
     /// Tells the lessons of a member's answer in such a session.
     pub(crate) fn answered(self, page: Page, session: u64, body: &[u8]) {
         let call = self.calls.read_value().get(&session).cloned();
-        if let Some(Call { id, request, .. }) = call
-            && let Ok(ServerMessage::Response(answer)) = ServerMessage::decode(body)
-            && answer.id == id
-        {
-            self.calls.write_value().remove(&session);
-            page.answered(request_kind::name(&request), &answer.result);
-            page.observe(&request, &answer.result);
+        match (page.has_lessons().then(|| ServerMessage::decode(body)), call) {
+            (Some(Ok(ServerMessage::Response(answer))), Some(call)) if answer.id == call.id => {
+                self.calls.write_value().remove(&session);
+                page.answered(request_kind::name(&call.request), &answer.result);
+                page.observe(&call.request, &answer.result);
+            }
+            (Some(Ok(ServerMessage::Watch(response))), _) => {
+                page.lesson_facts.observe(&mut |it| it.reported(&response.events));
+            }
+            _ => {}
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::reactive::effect;
 
 /// Names the open lesson in the address, and follows the browser's Back and Forward.
 pub fn keep_lesson_in_address(lessons: Lessons) {
-    let named = || visit::parameter("lesson").filter(|name| !name.is_empty());
+    let named = || visit::lesson().filter(|name| !name.is_empty());
     let open = move || lessons.open.get().map(|file| file.trim_end_matches(".md").to_owned());
     effect(move || {
         if open() != named() {
