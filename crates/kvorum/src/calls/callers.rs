@@ -184,19 +184,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_responses_that_wait_for_a_watch_arrive_as_one() {
+    async fn the_responses_of_a_watch_that_lags_are_merged() {
         let (mut callers, (task, mut requests)) = (Callers::new(1000), TaskHandle::new());
         let mut stream = task.watch(CallOptions::default());
         assert!(handle_next(&mut callers, &mut requests).is_none());
-        for waiting in [3, 1] {
-            for watch_id in [0, 1].repeat(waiting) {
+        for (events, expected_responses) in [(300, 128), (2, 2)] {
+            for _ in 0..events {
                 let events = vec![Event::default()];
-                callers.send(1, Ok(WatchResponse { watch_id, events, ..<_>::default() }));
+                callers.send(1, Ok(WatchResponse { events, ..<_>::default() }));
             }
-            for watch_id in [0, 1] {
-                let response = stream.next().await.expect("a response");
-                assert_eq!((response.watch_id, response.events.len()), (watch_id, waiting));
+            let (mut received, mut responses) = (0, 0);
+            while received < events {
+                received += stream.next().await.expect("a response").events.len();
+                responses += 1;
             }
+            assert_eq!((received, responses), (events, expected_responses));
         }
         drop(callers);
         assert_eq!(stream.next().await, Err(Error::Stopped));

@@ -1,5 +1,5 @@
-//! The responses that wait on one watch stream. Those of the same watch are merged, because a
-//! message costs a client many times as much as an event.
+//! The responses that wait on one watch stream. Behind a backlog, those of the same watch are
+//! merged, because a message costs a client many times as much as an event.
 //!
 //! ```text
 //!  pushed   a:5  b:5  a:6  b:6  progress  a:7  b:7  a:8         watch:revision
@@ -12,8 +12,8 @@ use api::Result;
 use api::limits::{WATCH_BATCH_BYTES, WATCH_BATCH_EVENTS};
 use api::watch::WatchResponse;
 
-/// The responses of a single watch that wait unmerged, as in etcd. Its client may take a header for
-/// the revision of an event, as `etcdctl watch -- COMMAND` does.
+/// The responses that wait unmerged, as in etcd. A client that keeps up may take a header for the
+/// revision of an event, as `etcdctl watch -- COMMAND` does.
 const UNMERGED_RESPONSES: usize = 128;
 
 /// A response, or the error that ends the stream.
@@ -86,8 +86,8 @@ impl WatchQueue {
 
     /// Moves the events of `new` into the open response of their watch, if that has room for them.
     fn merge(&mut self, id: i64, new: &mut Queued) -> bool {
-        let is_crowded = self.open.len() > 1 || self.queue.len() >= UNMERGED_RESPONSES;
-        let Some(position) = self.open.get(&id).filter(|_| is_crowded) else { return false };
+        let is_behind = self.queue.len() >= UNMERGED_RESPONSES;
+        let Some(position) = self.open.get(&id).filter(|_| is_behind) else { return false };
         let old = &mut self.queue[(position - self.popped) as usize];
         let (Ok(merged), Ok(response)) = (&mut old.result, &mut new.result) else { return false };
         if merged.events.len() + response.events.len() > WATCH_BATCH_EVENTS
@@ -156,6 +156,15 @@ mod tests {
         popped
     }
 
+    /// Like [`pass`], on a stream where enough other responses wait for these to be merged.
+    fn pass_behind(
+        queue: &mut WatchQueue,
+        responses: impl IntoIterator<Item = WatchResponse>,
+    ) -> Vec<(i64, Vec<i64>)> {
+        let backlog = std::iter::repeat_n(without_events(-1, 0), UNMERGED_RESPONSES);
+        pass(queue, backlog.chain(responses)).split_off(UNMERGED_RESPONSES)
+    }
+
     fn lengths(popped: &[(i64, Vec<i64>)]) -> Vec<usize> {
         popped.iter().map(|(_, revisions)| revisions.len()).collect()
     }
@@ -163,17 +172,21 @@ mod tests {
     #[test]
     fn the_responses_of_each_watch_are_merged_while_they_wait() {
         let mut queue = WatchQueue::default();
-        let popped = pass(&mut queue, [event(0, 5), event(1, 5), event(0, 6), event(1, 7)]);
+        let popped = pass_behind(&mut queue, [event(0, 5), event(1, 5), event(0, 6), event(1, 7)]);
         assert_eq!(popped, [(0, vec![5, 6]), (1, vec![5, 7])]);
-        let popped = pass(&mut queue, [event(1, 8), event(0, 8), event(1, 9)]);
+        let popped = pass_behind(&mut queue, [event(1, 8), event(0, 8), event(1, 9)]);
         assert_eq!(popped, [(1, vec![8, 9]), (0, vec![8])]);
     }
 
     #[test]
-    fn a_single_watch_gets_a_response_for_each_revision_until_it_is_behind() {
-        let events = (0..UNMERGED_RESPONSES as i64 + 2).map(|revision| event(0, revision));
-        let lengths = lengths(&pass(&mut WatchQueue::default(), events));
-        assert_eq!(lengths, [&[1; UNMERGED_RESPONSES - 1][..], &[3]].concat());
+    fn a_stream_gets_a_response_for_each_revision_until_it_is_behind() {
+        for watches in [1, 2] {
+            let events = (0..UNMERGED_RESPONSES as i64 + 2).map(|at| event(at % watches, at));
+            let lengths = lengths(&pass(&mut WatchQueue::default(), events));
+            let (unmerged, merged) = lengths.split_at(UNMERGED_RESPONSES - watches as usize);
+            assert!(unmerged.iter().all(|length| *length == 1));
+            assert_eq!(merged, if watches == 1 { &[3][..] } else { &[2, 2] });
+        }
     }
 
     #[test]
@@ -183,7 +196,10 @@ mod tests {
         let progress = [-1, 0, 1].map(|watch_id| without_events(watch_id, 5));
         for between in [created, canceled].into_iter().chain(progress) {
             let responses = [event(0, 5), event(2, 5), between, event(2, 6), event(0, 6)];
-            assert_eq!(lengths(&pass(&mut WatchQueue::default(), responses)), [1, 1, 0, 1, 1]);
+            assert_eq!(
+                lengths(&pass_behind(&mut WatchQueue::default(), responses)),
+                [1, 1, 0, 1, 1]
+            );
         }
     }
 
@@ -192,20 +208,18 @@ mod tests {
         let fragment = WatchResponse { fragment: true, ..event(0, 5) };
         let mut queue = WatchQueue::default();
         let first = [event(1, 4), event(0, 4), fragment.clone(), fragment];
-        assert_eq!(lengths(&pass(&mut queue, first)), [1; 4]);
+        assert_eq!(lengths(&pass_behind(&mut queue, first)), [1; 4]);
         let rest = [without_events(0, 4), event(0, 5), event(1, 6), event(0, 6), event(0, 7)];
-        assert_eq!(lengths(&pass(&mut queue, rest)), [0, 1, 1, 2]);
+        assert_eq!(lengths(&pass_behind(&mut queue, rest)), [0, 1, 1, 2]);
     }
 
     #[test]
     fn a_merged_response_is_limited_in_events_and_in_bytes() {
-        let after_other_watch = |responses: &mut dyn Iterator<Item = WatchResponse>| {
-            lengths(&pass(&mut WatchQueue::default(), [event(1, 0)].into_iter().chain(responses)))
-        };
-        let mut many = (0..2500).map(|revision| event(0, revision));
-        assert_eq!(after_other_watch(&mut many), [1, 1000, 1000, 500]);
-        let mut large = (0..5).map(|revision| large_event(revision, WATCH_BATCH_BYTES / 3));
-        assert_eq!(after_other_watch(&mut large), [1, 2, 2, 1]);
+        let mut queue = WatchQueue::default();
+        let many = (0..2500).map(|revision| event(0, revision));
+        assert_eq!(lengths(&pass_behind(&mut queue, many)), [1000, 1000, 500]);
+        let large = (0..5).map(|revision| large_event(revision, WATCH_BATCH_BYTES / 3));
+        assert_eq!(lengths(&pass_behind(&mut queue, large)), [2, 2, 1]);
     }
 
     #[test]
