@@ -152,6 +152,24 @@ async fn a_watch_is_checked_before_it_joins_an_equal_one() {
     assert!(open(&token).await.1.contains("permission denied"));
 }
 
+/// A client that sends several creations at once knows their responses only by their order.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_requests_of_a_watch_stream_are_answered_in_their_order() {
+    let server = start_one().await;
+    let (_proxy, endpoint) = Proxy::listening(&server.address()).await;
+    let channel = endpoint.connect_lazy();
+    let create = |watch_id| pb::WatchCreateRequest { key: "a".into(), watch_id, ..<_>::default() };
+    let mut stream = watch(&channel, create(0)).await;
+    // The last creation is refused without a call of the member, because its id is taken.
+    for watch_id in [0; 29].into_iter().chain([1]) {
+        stream.0.send(create(watch_id).into()).expect("send");
+    }
+    for watch_id in (0..30).chain([-1]) {
+        let response = next(&mut stream).await;
+        assert_eq!((response.created, response.watch_id), (true, watch_id));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proxy_outlives_its_members() {
     let cluster = cluster::start().await;

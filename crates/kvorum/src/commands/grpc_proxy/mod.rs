@@ -255,7 +255,7 @@ impl Proxy {
                     self.callers.answer(id, result);
                 }
                 WatchAnswer { watch, answer } = self.watches.next_answer() => {
-                    self.watches.forward(watch, answer, &mut self.callers);
+                    self.watches.handle_answer(watch, answer, &mut self.callers);
                 }
             }
         }

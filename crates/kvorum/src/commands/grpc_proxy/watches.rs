@@ -6,10 +6,12 @@
 //! An upstream watch resumes at another member if its own is lost. The watch of a client that reads
 //! too slowly is paused, and later goes on from the history with an upstream watch of its own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use api::limits::WATCHES_PER_SESSION;
 use api::watch::{WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Code, Error, Message as _, Result};
 use client::Watch;
@@ -45,6 +47,8 @@ pub(super) struct Watches {
     /// Pending progress requests, by stream: the upstream watches that have yet to respond, and the
     /// lowest revision reported so far.
     progress: BTreeMap<u64, (BTreeSet<u64>, i64)>,
+    /// The creation that each stream waits for.
+    creations: BTreeMap<u64, Creation>,
     last_number: u64,
     sender: mpsc::Sender<WatchAnswer>,
     receiver: mpsc::Receiver<WatchAnswer>,
@@ -59,6 +63,15 @@ struct UpstreamWatch {
     stream: Upstream,
     /// How many members in a row have refused the watch because they have no leader.
     leaderless: usize,
+}
+
+/// A new watch that its member has not confirmed yet. The later requests of its stream wait for it,
+/// because a client matches its creations to their responses by their order.
+struct Creation {
+    /// The number of the upstream watch.
+    watch: u64,
+    /// The requests, each with its auth token.
+    deferred: VecDeque<(WatchRequest, String)>,
 }
 
 fn of_stream(stream: u64) -> RangeInclusive<ClientWatch> {
@@ -76,6 +89,7 @@ impl Watches {
             paused: Default::default(),
             next_ids: Default::default(),
             progress: Default::default(),
+            creations: Default::default(),
             last_number: Default::default(),
             sender,
             receiver,
@@ -93,6 +107,13 @@ impl Watches {
         token: &str,
         callers: &mut Callers,
     ) {
+        if let Some(Creation { deferred, .. }) = self.creations.get_mut(&stream) {
+            deferred.push_back((request, token.to_owned()));
+            if deferred.len() > WATCHES_PER_SESSION {
+                self.fail(stream, Error::TooManyRequests, callers);
+            }
+            return;
+        }
         match request {
             WatchRequest::Create(create) => self.create(stream, create, token, callers),
             WatchRequest::Cancel(cancel) => {
@@ -133,10 +154,10 @@ impl Watches {
         let is_taken = |id| {
             self.clients.contains_key(&(stream, id)) || self.paused.contains_key(&(stream, id))
         };
+        let next_id = self.next_ids.entry(stream).or_default();
         let id = match create.watch_id {
             // As in etcd, an assigned id is not assigned again after its watch has ended.
             0 => {
-                let next_id = self.next_ids.entry(stream).or_default();
                 let id = (*next_id..).find(|id| !is_taken(*id)).unwrap_or_default();
                 *next_id = id + 1;
                 id
@@ -161,6 +182,8 @@ impl Watches {
         match self.members.with_token(Some(token).filter(|token| !token.is_empty())) {
             Ok(members) => {
                 self.open(Cursor { watch: Watch::new(create), members }, shared, (stream, id));
+                let creation = Creation { watch: self.last_number, deferred: VecDeque::new() };
+                self.creations.insert(stream, creation);
             }
             Err(_) => self.fail(stream, Error::InvalidAuthToken, callers),
         }
@@ -196,13 +219,46 @@ impl Watches {
         }
     }
 
-    /// Forwards an upstream response to all clients of the watch.
-    pub(super) fn forward(
+    /// Handles a response or an error of an upstream watch.
+    pub(super) fn handle_answer(
         &mut self,
         number: u64,
         answer: Result<WatchResponse>,
         callers: &mut Callers,
     ) {
+        let ends_creation = answer.as_ref().is_ok_and(|it| it.created || it.canceled);
+        let creator = self.watches.get(&number).and_then(|watch| watch.clients.first().copied());
+        self.forward(number, answer, callers);
+        if let Some((stream, _)) = creator.filter(|_| ends_creation)
+            && let Entry::Occupied(creation) = self.creations.entry(stream)
+            && creation.get().watch == number
+        {
+            let deferred = creation.remove().deferred;
+            self.resume_requests(stream, deferred, callers);
+        }
+    }
+
+    /// Handles the requests that have waited for a creation, up to the next one.
+    fn resume_requests(
+        &mut self,
+        stream: u64,
+        mut deferred: VecDeque<(WatchRequest, String)>,
+        callers: &mut Callers,
+    ) {
+        // A stream that has ended has no next id.
+        while self.next_ids.contains_key(&stream)
+            && let Some((request, token)) = deferred.pop_front()
+        {
+            self.request(stream, request, &token, callers);
+            if let Some(creation) = self.creations.get_mut(&stream) {
+                creation.deferred = deferred;
+                return;
+            }
+        }
+    }
+
+    /// Forwards an upstream response to all clients of the watch.
+    fn forward(&mut self, number: u64, answer: Result<WatchResponse>, callers: &mut Callers) {
         let mut response = match answer {
             Ok(response) => response,
             Err(error) => return self.handle_error(number, &error, callers),
@@ -330,6 +386,7 @@ impl Watches {
     pub(super) fn end(&mut self, stream: u64) {
         self.progress.remove(&stream);
         self.next_ids.remove(&stream);
+        self.creations.remove(&stream);
         self.paused.extract_if(of_stream(stream), |_, _| true).for_each(drop);
         let ended = self.clients.extract_if(of_stream(stream), |_, _| true);
         for (client, watch) in ended.collect::<Vec<_>>() {
