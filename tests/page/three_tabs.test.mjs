@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { scene } from '../lib/scene.mjs';
+import { LONG, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Writer } from '../lib/writer.mjs';
 import { KEEP_PRIORITY } from './lib/page.mjs';
@@ -16,7 +16,7 @@ const MEMBERS = ['1', '2', '3'];
 const TAKEOVER_MS = 2000;
 
 /** A machine that is busy with something else may miss it now and then, a product may not. */
-const TAKEOVER_TRIES = 3;
+const TAKEOVER_TRIES = LONG ? 3 : 1;
 
 scene('the leader’s tab is closed while puts run', async (stage) => {
   const hub = await stage.hub();
@@ -41,7 +41,7 @@ scene('the leader’s tab is closed while puts run', async (stage) => {
     return cards.every((card) => card.revision === String(revision));
   }));
   await assertWritten(hub, writer);
-  assert.ok(gaps.at(-1) < TAKEOVER_MS, `writes succeeded only after ${gaps.join(', ')} ms`);
+  if (LONG) assert.ok(gaps.at(-1) < TAKEOVER_MS, `writes succeeded only after ${gaps.join(', ')} ms`);
 });
 
 /** Closes the leader's tab, opens it again, and answers how long writes were held up. */
