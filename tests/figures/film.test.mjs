@@ -28,10 +28,12 @@ scene('the picture of shared links', async (stage) => {
   await page.getByRole('button', { name: 'Put it' }).click();
   await crashLeader(tab);
   await tab.says('.next-step', /leads without/);
+  await page.keyboard.press('Escape');
   await page.evaluate(() => {
     for (const part of document.querySelectorAll('.top > :not(h1), .dock, .controls, .next-step button')) part.hidden = true;
   });
   await sleep(1500);
+  await page.evaluate(() => document.activeElement.blur());
   await writeFile(PREVIEW, await page.screenshot());
 });
 
@@ -52,16 +54,17 @@ scene('the film of the page', async (stage) => {
     }
   };
   const press = (name) => tab.page.locator('.live').getByRole('button', { name }).click();
+  await film(/^Each member/, tab);
   await press('Put it');
   await film(/^A majority/, tab);
   const own = await browser.opens(() => press('Give the leader its own tab'));
   await film(/leads from another tab/, tab, own);
   await own.close();
   await (await tab.show()).says('.replayed', /has closed/);
-  await press('Step back');
-  await film(/leads without/, tab);
-  while (!/asks for votes/.test(await tab.page.textContent('.replayed'))) await press('Step forward');
-  await film(/leads without/, tab);
+  for (const step of [/has closed/, /trial/, /for real/, /its only vote/, /new leader/]) {
+    while (!step.test(await tab.page.textContent('.replayed'))) await press('Next');
+    await film(/leads without/, tab);
+  }
   await press('Skip');
   await press('Get it');
   await film(/leads without/, tab);
@@ -73,7 +76,7 @@ scene('the film of the page', async (stage) => {
   const cdp = await browser.context.newCDPSession(page);
   const frames = [];
   // The loop begins and ends with both tabs, because a reader may see only its first frame.
-  for (const tabs of [...moments.slice(1), ...moments.slice(0, 2)]) {
+  for (const tabs of [...moments.slice(2), ...moments.slice(0, 3)]) {
     await page.setContent(desktop(tabs));
     const { data } = await cdp.send('Page.captureScreenshot', { format: 'webp', quality: QUALITY });
     frames.push(Buffer.from(data, 'base64'));

@@ -21,7 +21,7 @@ scene(
       until(names, async () => `${await visible(tab, '.legend [role=button]')}` === names);
     await legend('');
     await press(tab, 'More');
-    await legend('heartbeat,election timer');
+    await legend('heartbeat,applied,election timer');
     assert.deepEqual(await visible(tab, '.figures'), []);
     await press(tab, 'Put it');
     await tab.says('.cells [data-stage=applied]:last-child', /^(#\d+ ?term \d+put key1\n?){3}$/);

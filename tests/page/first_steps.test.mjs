@@ -27,11 +27,8 @@ scene('a visitor puts a key, crashes the leader, and finds the key again', async
   await tab.says(ANSWER, /^“value1”/);
 
   const steps = (await replay(tab)).join('\n');
-  assert.match(
-    steps,
-    /begins term \d+, and asks for votes\. vote\n[^]*says yes to member .\. granted\n/,
-  );
-  assert.match(steps, /asks if it could win[^]*says yes[^]*begins term/);
+  assert.match(steps, /trial.*Would you\?\n[^]*would vote.*I would\n[^]*for real/);
+  assert.match(steps, /to lead term \d+.*Vote for me\n[^]*its only vote.*Yes\n/);
   assert.match(steps, /The election is over.*$/);
   await press(tab, 'More');
   await press(tab, 'Delete it');

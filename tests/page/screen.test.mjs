@@ -32,9 +32,11 @@ scene('the first screen has a headline, a large drawing and three ways in', asyn
     await inSight(tab, '.first-screen h2, .top > button, .node .body, .at-hand button', 8);
     await inSight(tab, '.card', 0);
   }
-  await inSight(tab, '.ways a', 3);
+  await inSight(tab, '.ways a, .strips', 0);
   const { width, height } = await tab.page.locator('.diagram > svg').boundingBox();
   assert.ok(width * height > (LAPTOP.width * LAPTOP.height) / 4, `${width} × ${height}`);
+  await tab.page.keyboard.press('Escape');
+  await inSight(tab, '.ways a, .strips', 4);
 
   const ways = await tab.page.locator('.ways a').evaluateAll((all) => all.map((a) => a.href));
   assert.equal(new Set(ways).size, 3);
@@ -59,13 +61,14 @@ scene('a replay fits a phone', async (stage) => {
   await tab.leader({ running: 2 });
   await press(tab, 'Replay the election slowly');
   // Before a click, the driver of Firefox may scroll the button to the middle of the screen.
-  await button(tab, 'Step forward').press('Enter');
-  await inSight(tab, '.node .body, .legend, .replay-caption, button:focus', 6);
+  await button(tab, 'Next').press('Enter');
+  await inSight(tab, '.node .body, .replay-caption, button:focus', 5);
 });
 
 scene('the address follows the lesson, also after Back and a reload', async (stage) => {
   const tab = await open(stage, PRACTICE);
   const { page } = tab;
+  await press(tab, 'Show the logs and lessons');
   await page.getByRole('link', { name: 'Break a cluster' }).press('Enter');
   await hasQuery(tab, '?cluster=~practice&hub=none&lesson=leader');
   await tab.says('#lesson-title', /leader/);

@@ -112,7 +112,7 @@ scene('the keyboard keeps its focus when a control goes', async (stage) => {
   await crashLeader(tab);
   await tab.says('.next-step p', /leads without/);
   await tab.page.getByRole('button', { name: /^Bring member/ }).press('Enter');
-  await focused(tab, /^Next: peers$/);
+  await focused(tab, /^Take a lesson$/);
   await tab.section('Learn');
   await tab.page.getByRole('button', { name: 'Kill the leader' }).press('Enter');
   await focused(tab, /^Kill the leader$/);

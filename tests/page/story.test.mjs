@@ -1,17 +1,32 @@
 // The first minute: tabs as peers on a laptop, and a crash on a phone. Then the tutorial's commands.
 
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { copyFile, mkdir, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { promisify } from 'node:util';
 
 import { need } from '../lib/env.mjs';
 import { FileServer } from '../lib/files.mjs';
 import { pageOf } from '../lib/manual.mjs';
 import { IN_FIREFOX, scene } from '../lib/scene.mjs';
-import { until } from '../lib/until.mjs';
+import { sleep, until } from '../lib/until.mjs';
 import { PRACTICE, ready } from './lib/learner.mjs';
-import { ANSWER, HINT, KEEP_PRIORITY, inSight, press, shoot, stepThrough } from './lib/page.mjs';
+import {
+  ANSWER,
+  HINT,
+  KEEP_PRIORITY,
+  crashLeader,
+  inSight,
+  press,
+  shoot,
+  stepThrough,
+} from './lib/page.mjs';
 import { openTerminal } from './lib/terminal.mjs';
 
 const LAPTOP = { width: 1366, height: 768 };
+/** How long the visitor reads the leader's tab. */
+const READING_MS = 4000;
 const PHONE = { width: 390, height: 664 };
 /** On a busy machine, hidden tabs of Firefox need their priority, and the CPU time of painting. */
 const SPARE_FIREFOX = [
@@ -30,28 +45,52 @@ const filled = ({ page }, ...names) =>
     return true;
   });
 
-/** Shoots a step in both colour schemes. */
+/** Checks that the drawing is where it was at a tab's first step, and shoots both colour schemes. */
 async function shootStep(tab, name) {
+  const drawing = await tab.page.locator('.diagram > svg').boundingBox();
   await shoot(tab, `story-${name}`);
+  assert.deepEqual(drawing, (tab.drawing ??= drawing), `the drawing at ${name}`);
   if (IN_FIREFOX) return;
   await tab.page.emulateMedia({ colorScheme: 'dark' });
   await shoot(tab, `story-${name}-dark`);
   await tab.page.emulateMedia({ colorScheme: 'light' });
 }
 
+/** Runs in the page: notes the leaders that are drawn from now until a replay begins. */
+function noteLeaders() {
+  self.leaders = new Set();
+  const observer = new MutationObserver(() => {
+    if (document.querySelector('.replayed')) return observer.disconnect();
+    self.leaders.add(document.querySelector('.node[data-role=leader]')?.dataset.node);
+    self.leaders.delete(undefined);
+  });
+  observer.observe(document.body, { subtree: true, attributeFilter: ['data-role'] });
+}
+
+/** Takes the steps of the replay by the keyboard. Returns their captions. */
 async function watchElection(tab, name, beginning) {
-  await tab.says('.replay-caption', /^Replay \d/);
-  await filled(tab, 'Skip');
-  await tab.page.getByLabel('Step back').click();
-  await inSight(tab, '.replay-caption, .node .body, .replay', 5);
-  await shootStep(tab, `${name}-replay`);
-  const steps = await stepThrough(tab);
-  assert.match(steps[0], beginning);
-  assert.match(steps.join(), /asks for votes.*sends its first entry/);
+  const { page } = tab;
+  await tab.says('.replayed', beginning);
+  await filled(tab, 'Next');
+  await inSight(tab, '.replay-caption, .node .body, .next:focus', 5);
+  await inSight(tab, '.ways a, .strips', 0);
+  assert.doesNotMatch(await page.textContent('.diagram > svg'), /term|follower/);
+  const count = Number((await page.textContent('.controls mark')).split('/')[1]);
+  for (let step = 1; step <= count; step += 1) {
+    await tab.says('.controls mark', new RegExp(`^Replay ${step}/`));
+    await shootStep(tab, `${name}-replay-${step}`);
+    if (step < count) await page.keyboard.press(step % 2 ? 'ArrowRight' : 'Enter');
+  }
+  await tab.says('.node[data-role=leader]', /leader · term \d/);
+  for (let step = count; step > 1; step -= 1) await page.keyboard.press('ArrowLeft');
+  await tab.says('.replayed', beginning);
+  const steps = (await stepThrough(tab)).join();
+  assert.match(steps, /trial.*I would.*for real.*Yes.*majority.*I lead/);
+  return steps;
 }
 
 async function recover(tab, name) {
-  await tab.says(HINT, /^Member . leads without member/);
+  await tab.says(HINT, /^Member . leads without member .*2 of 3 are still a majority/);
   await press(tab, 'Get it');
   await tab.says(ANSWER, /^“value1”/);
   await inSight(tab, '.next-step p, .node .body, .at-hand :is(button, p)', 8);
@@ -60,13 +99,26 @@ async function recover(tab, name) {
 
 async function finish(tab, name) {
   await press(tab, /^Bring member . back$/);
-  await tab.says(HINT, /^All members are back/);
-  await inSight(tab, '.next-step .actions > *, .node .body', 6);
-  await filled(tab, 'Next: peers');
+  await tab.says(HINT, /^All members are back: there are 3, so that a majority/);
+  await inSight(tab, '.next-step .actions > *, .node .body', 5);
+  await filled(tab, 'Take a lesson');
   await shootStep(tab, `${name}-end`);
-  // The tests of the package run README's program.
-  const readme = (await pageOf('../README.md')).replace(/ +\/\/ .*/g, '');
-  assert.ok(readme.includes(await tab.page.locator('.next-step pre').textContent()));
+}
+
+/** Runs the story's example in a shell, in a new project that has the package's file. */
+async function runExample(stage, tab) {
+  const [dir, file] = [join(stage.dir, 'example'), need('KVORUM_PACKAGE')];
+  await mkdir(dir);
+  await copyFile(file, join(dir, basename(file)));
+  await writeFile(join(dir, 'package.json'), '{}');
+  await tab.page.evaluate(() => {
+    navigator.clipboard.writeText = async (text) => void (self.copied = text);
+  });
+  await tab.page.locator('.example button').click();
+  const commands = await until('the copy', () => tab.page.evaluate(() => self.copied));
+  const env = { ...process.env, npm_config_offline: 'true', npm_config_audit: 'false' };
+  const { stdout } = await promisify(execFile)('sh', ['-ec', commands], { cwd: dir, env });
+  assert.match(stdout, /\nred\n$/);
 }
 
 for (const [name, start] of Object.entries(HOSTS)) {
@@ -89,14 +141,17 @@ for (const [name, start] of Object.entries(HOSTS)) {
     await own.page.setViewportSize(LAPTOP);
     await own.says('.newest li', /^key1value1$/);
     await shootStep(own, 'laptop-own-tab');
+    assert.ok(IN_FIREFOX || (await first.page.evaluate(() => document.hidden)));
+    // The heartbeats of this time are no silence, although a hidden page gets them late.
+    await sleep(READING_MS);
     await own.close();
-    await watchElection(
-      await first.show(),
-      'laptop',
-      /The tab of the leader, member ., has closed/,
-    );
+    const beginning = /The tab of the leader, member ., has closed/;
+    const steps = await watchElection(await first.show(), 'laptop', beginning);
+    assert.doesNotMatch(steps, /no leader for ([3-9]|\d\d)/);
     await recover(first, 'laptop');
     await finish(first, 'laptop');
+    await inSight(first, '.ways a, .strips, .example button', 5);
+    await runExample(stage, first);
     await press(first, 'Invite somebody');
     await first.page.getByText(name === 'hub' ? 'Make a link' : 'need a relay').waitFor();
   });
@@ -114,8 +169,19 @@ scene(
     await tab.page.goto(hub.url);
     await tab.leader();
     await shootStep(tab, 'phone-first');
-    for (const name of ['Put it', 'Crash the leader']) await press(tab, name);
+    await press(tab, 'Put it');
+    await filled(tab, 'Crash the leader');
+    await shootStep(tab, 'phone-put');
+    const leader = await tab.leader();
+    await tab.page.evaluate(noteLeaders);
+    await press(tab, 'Crash the leader');
     await watchElection(tab, 'phone', /The leader, member ., has stopped/);
+    const drawn = await tab.page.evaluate(() => [...self.leaders]);
+    assert.deepEqual(
+      drawn.filter((name) => name !== leader),
+      [],
+      'no winner is drawn before the replay',
+    );
     await recover(tab, 'phone');
     await finish(tab, 'phone');
 
@@ -155,6 +221,22 @@ scene(
     await press(own, 'Run in this tab');
     await own.leader();
   },
+);
+
+scene(
+  'Esc ends the replay and shows the logs, also after a reload',
+  async (stage) => {
+    const tab = await (await stage.browser(await stage.hub())).open('/');
+    await press(tab, 'Put it');
+    await crashLeader(tab);
+    await press(tab, 'Replay the election slowly');
+    await tab.says('.replayed', /has stopped/);
+    await tab.page.keyboard.press('Escape');
+    await inSight(tab, '.ways a, .strips, .next-step button:focus', 5);
+    await tab.page.reload();
+    await inSight(tab, '.ways a, .strips', 4);
+  },
+  { long: true },
 );
 
 scene("the tutorial's commands work in the terminal", async (stage) => {

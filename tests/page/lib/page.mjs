@@ -62,30 +62,29 @@ export async function surviveCrash(tab, within) {
   await tab.says(ANSWER, /^“value1”/, within);
 }
 
-/** Replays the last election. Returns each step's caption and legend. */
+/** Replays the last election. Returns its steps. */
 export async function replay(tab) {
   await press(tab, 'Replay the election slowly');
+  await tab.says('.replayed', /\S/);
   return stepThrough(tab);
 }
 
-/** Steps through the replay that is playing, and fails at a step with two leaders. */
+/**
+ * Steps through the replay that is playing, and fails at a step with two leaders. Returns each step's
+ * caption, and what its first message says.
+ */
 export function stepThrough(tab) {
   return tab.page.evaluate(async () => {
-    const caption = () => document.querySelector('.replayed')?.textContent;
-    const step = (way) => {
-      document.querySelector(`[aria-label="Step ${way}"]`).click();
+    const text = (selector) => document.querySelector(selector)?.textContent;
+    const click = (button) => {
+      button.click();
       return new Promise((resume) => setTimeout(resume));
     };
-    do await step('back');
-    while (!caption().startsWith('1/'));
     const steps = [];
-    for (; caption(); await step('forward')) {
+    for (; text('.replayed'); await click(document.querySelector('.live .next'))) {
       const leaders = document.querySelectorAll('.node[data-role=leader]');
-      if (leaders.length > 1) throw new Error(`two leaders at: ${caption()}`);
-      const signs = document.querySelectorAll('.legend li:not([hidden]) [data-kind]');
-      steps.push(
-        `${caption()} ${[...signs].map((sign) => sign.dataset.kind).filter((kind) => kind !== 'timer')}`,
-      );
+      if (leaders.length > 1) throw new Error(`two leaders at: ${text('.replayed')}`);
+      steps.push(`${text('.replayed')} ${text('.flight text') ?? ''}`);
     }
     return steps;
   });

@@ -12,6 +12,7 @@ pub mod rules {
     pub mod hint;
     pub mod live;
     pub mod name;
+    pub mod narration;
     pub mod native;
     pub mod quorum;
     pub mod replay;
@@ -24,6 +25,7 @@ pub mod rules {
 #[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod experiments;
+    pub(crate) mod introduction;
     pub(crate) mod kept_link;
     pub(crate) mod membership;
     pub(crate) mod places;
@@ -35,6 +37,7 @@ pub(crate) mod state {
 pub(crate) mod view {
     pub(crate) mod card;
     pub(crate) mod diagram;
+    pub(crate) mod example;
     pub(crate) mod frames;
     pub(crate) mod guest;
     pub(crate) mod hint;

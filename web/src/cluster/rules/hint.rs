@@ -25,6 +25,20 @@ pub enum Action {
     End,
 }
 
+/// The words that the story has introduced, which the drawing may therefore use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Introduced {
+    /// *Member* and *leader*.
+    Leader,
+    /// Also *term*.
+    Term,
+    /// All words, with the logs and the ways to the lessons: the story is over, or was left.
+    All,
+}
+
+/// The hint while the members have no leader.
+pub const ELECTING: &str = "The members are about to elect a leader…";
+
 /// What the story needs to know of the visitor's browser.
 #[derive(Debug, Default)]
 pub struct Visit {
@@ -51,7 +65,7 @@ pub fn goes_on_without(scene: &Scene, name: &str) -> bool {
     2 * voters().filter(|member| member.runs() && member.name != name).count() > voters().count()
 }
 
-/// The hint, in one sentence, and its action.
+/// The hint, in one sentence, and its action. A word that the hint introduces is between `**`.
 pub fn hint(scene: &Scene, visit: &Visit) -> (String, Option<Action>) {
     let voters = || scene.members.iter().filter(|member| member.votes());
     let label = |member: &Member| name::label(&member.name, &[]);
@@ -71,17 +85,23 @@ pub fn hint(scene: &Scene, visit: &Visit) -> (String, Option<Action>) {
         return ("Without a majority, puts and linearizable gets fail.".into(), repair);
     }
     let Some(leader) = leader(scene).filter(|leader| has_majority(leader)) else {
-        return ("The members are about to elect a leader…".into(), Some(Action::Wait));
+        return (ELECTING.into(), Some(Action::Wait));
     };
     let leads = format!("Member {} leads", label(leader));
     let (here, in_tabs) =
         (voters().filter(is_own).count(), voters().filter(is_in_other_tab).count());
     let has_begun = leader.revision > 1 && voters().count() >= 3;
-    if let Some(absent) = absent().next() {
-        (
-            format!("{leads} without member {}, and a get still finds your keys.", label(absent)),
-            repair,
-        )
+    let (all, running) = (voters().count(), voters().filter(|member| member.runs()).count());
+    let (majority, spare) = (all / 2 + 1, all.saturating_sub(all / 2 + 1));
+    let stored = format!(
+        "A **majority** has stored {}: {majority} of the {all} members are enough, so any {} may \
+         fail.",
+        if visit.has_put { "your key" } else { "each write" },
+        if spare == 1 { "one".into() } else { spare.to_string() },
+    );
+    if let Some(absent) = absent().next().map(label) {
+        let reason = format!("{running} of {all} are still a majority");
+        (format!("{leads} without member {absent}, and no key is lost: {reason}."), repair)
     } else if let Some(alone) = voters().filter(is_own).find(|member| !has_majority(member)) {
         let advice = match alone.revision < leader.revision {
             true => "has missed a write, so ask it for the key with both kinds of read",
@@ -91,32 +111,31 @@ pub fn hint(scene: &Scene, visit: &Visit) -> (String, Option<Action>) {
     } else if repair.is_some() {
         (format!("{leads} in spite of a bad link, so try a put."), repair)
     } else if has_begun && visit.has_seen_failure {
-        (
-            "All members are back, and five lines run one in your own program:".into(),
-            Some(Action::End),
-        )
+        let reason =
+            format!("there are {all}, so that a majority of {majority} outlasts a failure");
+        (format!("All members are back: {reason}."), Some(Action::End))
     } else if has_begun && here == 1 && in_tabs >= 2 {
         match is_own(&leader) {
             true => {
-                let text = format!("{leads} from this tab: close it, and watch the others elect.");
+                let text = format!("{leads} from this tab: close it, and see who takes over.");
                 (text, Some(Action::CloseTab))
             }
-            false => (format!("{leads}, and this tab’s member copies its log."), None),
+            false => (format!("{leads}, and this tab’s member copies its writes."), None),
         }
     } else if has_begun && in_tabs == 1 && is_in_other_tab(&leader) {
-        let text = format!("{leads} from another tab: close that tab, and the others elect.");
+        let text = format!("{leads} from another tab: close that tab, and see who takes over.");
         (text, Some(Action::CloseTab))
     } else if visit.has_put && !is_own(&leader) {
         let text = "A majority has stored your put, and each member gets a copy.";
         (text.into(), Some(Action::Put))
     } else if !has_begun || !is_own(&leader) {
-        ("Put a key, and watch it travel to the members.".into(), Some(Action::Put))
+        let text = "Each **member** keeps a copy of the data, and the **leader** passes on every \
+                    write: put a key.";
+        (text.into(), Some(Action::Put))
     } else if visit.has_tabs && here == voters().count() {
-        let action = Action::OwnTab(leader.name.clone());
-        ("A majority has stored each write, and members can run in any tab.".into(), Some(action))
+        (stored, Some(Action::OwnTab(leader.name.clone())))
     } else {
-        let action = Action::Crash(leader.name.clone());
-        ("A majority has stored each write, so the leader may crash.".into(), Some(action))
+        (stored, Some(Action::Crash(leader.name.clone())))
     }
 }
 
@@ -133,7 +152,11 @@ mod tests {
         assert_eq!(hint(&scene, &visit).1, Some(Action::Wait));
         scene.members[0].role = Role::Leader;
         assert_eq!(hint(&scene, &visit).1, Some(Action::Put));
+        assert!(hint(&scene, &visit).0.contains("**member** keeps a copy of the data"));
         scene.members[0].revision = 2;
+        assert!(
+            hint(&scene, &visit).0.ends_with("2 of the 3 members are enough, so any one may fail.")
+        );
         assert_eq!(hint(&scene, &visit).1, Some(Action::Crash("1".into())));
         let guest = Visit { has_put: true, ..Visit::default() };
         assert_eq!(hint(&scene, &guest).1, Some(Action::Put), "a guest controls no voter");

@@ -1,14 +1,13 @@
 //! Records the members' states and messages, so that an election can be replayed slowly.
 //!
 //! An election takes some milliseconds. So a replay does not simply slow down time: it is a list of
-//! steps, each with the messages of one event and a sentence. Members report their roles later than
-//! they send messages, so the roles within a replay follow from the messages.
+//! steps, which `narration` makes of the messages.
 
 use std::collections::VecDeque;
 
 use crate::cluster::rules::flight::RecordedMessage;
-use crate::cluster::rules::name;
-use crate::cluster::rules::scene::{Kind, Member, Message, Role, Tab};
+use crate::cluster::rules::narration::{Recording, Step};
+use crate::cluster::rules::scene::{Kind, Member, Role};
 
 /// The length of the recording, in milliseconds.
 const RETENTION_MS: f64 = 15_000.0;
@@ -16,8 +15,8 @@ const RETENTION_MS: f64 = 15_000.0;
 const EVENTS_MAX: usize = 4000;
 /// How far a replay goes back from the winner's last request for votes, in milliseconds.
 const ELECTION_MS: f64 = 3000.0;
-/// The shortest silence after which a member's timer runs out, in milliseconds.
-const TIMEOUT_MS: f64 = 900.0;
+/// How far a replay goes on after the winner's first entry, in milliseconds.
+const ANSWERS_MS: f64 = 1000.0;
 
 #[derive(Clone, Debug, PartialEq)]
 enum Event {
@@ -84,61 +83,70 @@ impl Recorder {
         for event in &self.events {
             events.insert(events.partition_point(|(at, _)| *at <= event.0), event.clone());
         }
-        let mut wins = events.iter().rev().filter_map(|(at, event)| match event {
-            Event::Changed(change) if change.0.role != Role::Leader => {
-                (change.1.role == Role::Leader).then_some((*at, &change.1))
-            }
-            _ => None,
-        });
-        let (winner, previous_win) = (wins.next()?.1, wins.next().map_or(0.0, |(at, _)| at));
-        let present = |name: &str| self.members.iter().find(|member| member.name == name);
-        present(&winner.name).filter(|member| member.runs() && member.role == Role::Leader)?;
+        let changes = Vec::from_iter(events.iter().filter_map(|(at, event)| match event {
+            Event::Changed(change) => Some((*at, &change.0, &change.1)),
+            Event::Sent(_) => None,
+        }));
         let sent = Vec::from_iter(events.iter().filter_map(|(_, event)| match event {
             Event::Sent(message) => Some(message),
             Event::Changed(_) => None,
         }));
-        let last = sent.iter().rfind(|m| m.kind == Kind::Vote && m.from == winner.name)?.at;
+        let leads = |member: &Member| member.role == Role::Leader;
+        let mut wins = changes.iter().rev().filter(|(_, old, new)| !leads(old) && leads(new));
+        let (&(won, _, winner), previous_win) = (wins.next()?, wins.next().map_or(0.0, |it| it.0));
+        self.members.iter().find(|it| it.name == winner.name && it.runs() && leads(it))?;
+        let is_winners = |m: &RecordedMessage, kind| m.kind == kind && m.from == winner.name;
+        let last = sent.iter().rfind(|m| is_winners(m, Kind::Vote))?.at;
         let earliest = previous_win.max(last - ELECTION_MS).min(last);
         let first = sent.iter().position(|m| m.kind == Kind::Vote && m.at >= earliest)?;
+        let entry = sent.iter().find(|m| m.at >= last && is_winners(m, Kind::Append));
+        let (begin, end) = (sent[first].at, won.max(entry.map_or(last, |m| m.at) + ANSWERS_MS));
+        let (earlier, sent) = sent[..sent.partition_point(|m| m.at <= end)].split_at(first);
+        let before = self.members_before(&changes, |at| at >= begin);
+        let mut after = self.members_before(&changes, |at| at > end);
+        let is_other_leader = |member: &&Member| leads(member) && member.name != winner.name;
+        let deposed = || changes.iter().rev().map(|change| change.1).find(is_other_leader);
+        let former = before.iter().find(is_other_leader).or_else(deposed).map(|it| &it.name);
+        let former_leader = after.iter_mut().find(|it| Some(&it.name) == former).map(|former| {
+            if sent.iter().all(|message| message.from != former.name) {
+                add_late_news(former, &changes[changes.partition_point(|it| it.0 <= end)..]);
+            }
+            former.clone()
+        });
+        let recording = Recording { earlier, sent, winner, former_leader: former_leader.as_ref() };
+        Some(Election { steps: recording.steps(before, after), former_leader })
+    }
+
+    /// The members without the changes whose time `is_later`.
+    fn members_before(
+        &self,
+        changes: &[Change<'_>],
+        is_later: impl Fn(f64) -> bool,
+    ) -> Vec<Member> {
         let mut members = self.members.clone();
-        for (_, event) in events.iter().rev().take_while(|(at, _)| *at >= sent[first].at) {
-            if let Event::Changed(change) = event
-                && let Some(member) = members.iter_mut().find(|m| m.name == change.0.name)
-            {
-                *member = change.0.clone();
+        for (_, old, _) in changes.iter().rev().take_while(|change| is_later(change.0)) {
+            if let Some(member) = members.iter_mut().find(|member| member.name == old.name) {
+                *member = (*old).clone();
             }
         }
-        let is_other_leader = |m: &&Member| m.role == Role::Leader && m.name != winner.name;
-        let deposed = events.iter().rev().find_map(|(_, event)| match event {
-            Event::Changed(change) if is_other_leader(&&change.0) => Some(&change.0.name),
-            _ => None,
-        });
-        let former = members.iter().find(is_other_leader).map(|member| &member.name).or(deposed);
-        let former_leader = former.and_then(|name| present(name)).cloned();
-        let mut steps = Vec::new();
-        // A leader that has sent nothing during the election was gone before the page knew it.
-        if let Some(lost) = former_leader.as_ref().filter(|former| !former.runs())
-            && sent[first..].iter().all(|message| message.from != lost.name)
-            && let Some(member) = members.iter_mut().find(|member| member.name == lost.name)
-        {
-            *member = lost.clone();
-            let caption = loss(lost);
-            steps.push(Step { caption, members: members.clone(), messages: Vec::new() });
-        }
-        let events = broadcasts(&sent[first..], winner);
-        steps.extend(narrate(members, &sent[..first], &events, winner, &self.members));
-        let caption =
-            format!("The election is over, and member {} takes writes.", label(&winner.name));
-        steps.push(Step { caption, members: self.members.clone(), messages: Vec::new() });
-        Some(Election { steps, former_leader })
+        members
     }
 }
 
-fn loss(leader: &Member) -> String {
-    let name = label(&leader.name);
-    match leader.tab {
-        Some(Tab::Closed) => format!("The tab of the leader, member {name}, has closed."),
-        _ => format!("The leader, member {name}, has stopped."),
+/// The time of a member's change, and its state before and after.
+type Change<'a> = (f64, &'a Member, &'a Member);
+
+/// Adds what the page has learned only later of a leader that was silent during the election: that
+/// it had stopped, or that its tab was closed.
+fn add_late_news(former: &mut Member, later: &[Change<'_>]) {
+    let name = former.name.clone();
+    for (_, _, new) in later.iter().filter(|change| change.2.name == name) {
+        match (former.runs(), new.runs()) {
+            (true, true) if new.role == Role::Leader => {}
+            (true, false) if former.role == Role::Leader => *former = (*new).clone(),
+            (false, false) if former.process_state == new.process_state => former.tab = new.tab,
+            _ => return,
+        }
     }
 }
 
@@ -151,127 +159,11 @@ pub struct Election {
     pub former_leader: Option<Member>,
 }
 
-/// One event of a replay.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Step {
-    /// What happens, in one sentence.
-    pub caption: String,
-    /// The members at that moment.
-    pub members: Vec<Member>,
-    /// The messages that are sent.
-    pub messages: Vec<Message>,
-}
-
-/// Groups the messages of an election into events: a member sends one request to all its peers. Of
-/// the entries, only the winner's first one counts.
-fn broadcasts<'a>(sent: &[&'a RecordedMessage], winner: &Member) -> Vec<Vec<&'a RecordedMessage>> {
-    let mut events: Vec<Vec<&RecordedMessage>> = Vec::new();
-    for &message in sent {
-        let has_entry = events.iter().any(|event| event[0].kind == Kind::Append);
-        let alike =
-            events.iter_mut().rfind(|e| e[0].kind == message.kind && e[0].from == message.from);
-        match (message.kind, alike) {
-            (Kind::Vote | Kind::Append, Some(event))
-                if event.iter().all(|m| m.to != message.to) =>
-            {
-                event.push(message);
-            }
-            (Kind::Vote | Kind::VoteGranted | Kind::VoteRefused, _) if !has_entry => {
-                events.push(vec![message]);
-            }
-            (Kind::Append, None) if message.from == winner.name => events.push(vec![message]),
-            (Kind::AppendAnswer, None) if has_entry && message.to == winner.name => {
-                events.push(vec![message]);
-            }
-            _ => {}
-        }
-    }
-    events
-}
-
-/// Makes a step of each event. `earlier` has the messages before the election, and `after`
-/// the members when it is over.
-fn narrate(
-    mut members: Vec<Member>,
-    earlier: &[&RecordedMessage],
-    events: &[Vec<&RecordedMessage>],
-    winner: &Member,
-    after: &[Member],
-) -> Vec<Step> {
-    let decisive = events.iter().rposition(|e| e[0].kind == Kind::Vote && e[0].from == winner.name);
-    let (mut steps, mut ids, term) = (Vec::new(), (0..u64::MAX).rev(), winner.term);
-    for (index, event) in events.iter().enumerate() {
-        let RecordedMessage { from, to, kind, at } = event[0];
-        let Some(sender) = members.iter_mut().find(|member| member.name == *from) else { continue };
-        let has_asked =
-            events[..index].iter().any(|e| e[0].kind == Kind::Vote && e[0].from == *from);
-        let deed = match kind {
-            Kind::Vote if Some(index) == decisive => {
-                (sender.role, sender.term) = (Role::Candidate, term);
-                format!("begins term {term}, and asks for votes")
-            }
-            Kind::Vote if has_asked => "asks again".into(),
-            Kind::Vote => {
-                sender.role = Role::Candidate;
-                // A member answers all that it hears from a leader.
-                let is_answer = |kind| matches!(kind, Kind::HeartbeatAnswer | Kind::AppendAnswer);
-                let heard = earlier.iter().rfind(|m| m.from == *from && is_answer(m.kind));
-                match heard.map(|answer| at - answer.at).filter(|ms| *ms >= TIMEOUT_MS) {
-                    Some(ms) => format!(
-                        "heard no leader for {:.1} s, and asks if it could win",
-                        ms / 1000.0
-                    ),
-                    None => "has no leader, and asks if it could win".into(),
-                }
-            }
-            Kind::VoteGranted => format!("says yes to member {}", label(to)),
-            Kind::VoteRefused => format!("says no to member {}", label(to)),
-            Kind::Append => {
-                sender.role = Role::Leader;
-                "has a majority of the votes: it leads, and sends its first entry".into()
-            }
-            _ => "answers the new leader".into(),
-        };
-        if Some(index) > decisive
-            && *to == winner.name
-            && matches!(kind, Kind::VoteGranted | Kind::AppendAnswer)
-        {
-            (sender.role, sender.term) = (Role::Follower, term);
-        }
-        if *kind == Kind::Append {
-            // Only a leader that has not heard of the new term goes on leading beside the winner.
-            for member in members.iter_mut().filter(|member| member.role == Role::Leader) {
-                let has_yielded = |it: &&Member| it.name == member.name && it.role != Role::Leader;
-                if let Some(later) = after.iter().find(has_yielded) {
-                    *member = Member { log: member.log.clone(), ..later.clone() };
-                }
-            }
-        }
-        let message = |(sent, id): (&&RecordedMessage, u64)| Message {
-            id,
-            from: from.clone(),
-            to: sent.to.clone(),
-            kind: *kind,
-            progress: 0.0,
-        };
-        let messages = event.iter().zip(&mut ids).map(message).collect();
-        steps.push(Step {
-            caption: format!("Member {} {deed}.", label(from)),
-            members: members.clone(),
-            messages,
-        });
-    }
-    steps
-}
-
-fn label(member: &str) -> String {
-    name::label(member, &[])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::rules::scene::ProcessState;
+    use crate::cluster::rules::narration::Round::{Real, Trial};
+    use crate::cluster::rules::scene::{ProcessState, Tab};
 
     fn member(name: &str, role: Role, term: u64) -> Member {
         Member { name: name.into(), role, term, ..Member::default() }
@@ -298,22 +190,62 @@ mod tests {
         let after = [member("1", Role::Leader, 4), member("2", Role::Follower, 3)];
         assert_eq!(recorder.record_members(5001.0, &after), Some(News::Elected));
         let steps = recorder.election().unwrap().steps;
-        let told = steps.iter().map(|s| (&*s.caption, s.messages.len(), s.members[1].term));
-        assert_eq!(
-            Vec::from_iter(told)[..5],
-            [
-                ("Member 1 heard no leader for 1.2 s, and asks if it could win.", 2, 3),
-                ("Member 2 says yes to member 1.", 1, 3),
-                ("Member 1 begins term 4, and asks for votes.", 2, 3),
-                ("Member 2 says yes to member 1.", 1, 4),
-                (
-                    "Member 1 has a majority of the votes: it leads, and sends its first entry.",
-                    1,
-                    4
-                ),
-            ]
-        );
+        let beginnings = [
+            ("Member 1 heard no leader for 1.2 s, and asks as a **trial**", Trial, 2, 3),
+            ("Member 2 would vote for member 1", Trial, 1, 3),
+            ("Now for real: member 1 asks for votes to lead **term** 4", Real, 2, 3),
+            ("Member 2 gives its only vote of this term to member 1.", Real, 1, 4),
+            ("Member 1 has a majority of the votes", Real, 1, 4),
+            ("The election is over, and member 1 leads term 4.", Real, 0, 3),
+        ];
+        assert_eq!(steps.len(), beginnings.len());
+        for (step, (caption, round, messages, term)) in steps.iter().zip(beginnings) {
+            assert!(step.caption.starts_with(caption), "{step:?}");
+            let told = (step.round, step.messages.len(), step.members[1].term);
+            assert_eq!(told, (round, messages, term), "{step:?}");
+        }
         assert_eq!(steps[5].members, after);
+    }
+
+    /// The steps with messages, when member 1 of `size` wins after these.
+    fn told(size: usize, messages: &[(&str, &str, Kind, f64)]) -> Vec<Step> {
+        let mut recorder = Recorder::default();
+        let follower = |number: usize| member(&number.to_string(), Role::Follower, 3);
+        let mut members = Vec::from_iter((1..=size).map(follower));
+        recorder.record_members(0.0, &members);
+        for &(from, to, kind, at) in messages {
+            recorder.record_message(&sent(from, to, kind, at));
+        }
+        members[0] = member("1", Role::Leader, 5);
+        recorder.record_members(messages[messages.len() - 1].3 + 1.0, &members);
+        let mut steps = recorder.election().unwrap().steps;
+        steps.retain(|step| !step.messages.is_empty());
+        steps
+    }
+
+    #[test]
+    fn a_gap_in_the_recording_is_not_told_as_a_silence() {
+        let votes = [("1", "2", Kind::Vote, 9200.0), ("1", "2", Kind::Vote, 9201.0)];
+        let steps = told(3, &[("1", "3", Kind::AppendAnswer, 1.0), votes[0], votes[1]]);
+        assert!(steps[0].caption.starts_with("Member 1 has no leader,"), "{steps:?}");
+    }
+
+    #[test]
+    fn rounds_are_told_apart_in_a_split_vote_and_with_a_late_answer() {
+        use Kind::{Vote, VoteGranted, VoteRefused};
+        let messages = [
+            (("1", "2", Vote, 1.0), Trial),
+            (("2", "1", VoteGranted, 2.0), Trial),
+            (("1", "2", Vote, 3.0), Real),
+            (("2", "1", VoteRefused, 4.0), Real),
+            (("1", "2", Vote, 1501.0), Trial),
+            (("2", "1", VoteGranted, 1502.0), Trial),
+            (("1", "2", Vote, 1503.0), Real),
+            (("3", "1", VoteGranted, 1504.0), Trial),
+            (("3", "1", VoteGranted, 1505.0), Real),
+        ];
+        let rounds = told(3, &messages.map(|it| it.0)).into_iter().map(|step| step.round);
+        assert_eq!(Vec::from_iter(rounds), messages.map(|it| it.1));
     }
 
     /// Member 1 leads until 5000, and member 2 wins at 5002. The page learns at `noticed` that
@@ -341,7 +273,7 @@ mod tests {
             assert!(recorder.record_members(at, &members).is_some() || members[index].runs());
         }
         members[1].log.last += 1;
-        recorder.record_members(6000.0, &members);
+        recorder.record_members(noticed.max(6000.0), &members);
         recorder
     }
 
@@ -377,6 +309,34 @@ mod tests {
     fn a_leader_that_is_cut_off_goes_on_leading_its_old_term() {
         let election = recorded(3, &member("1", Role::Leader, 3), 5000.0, 5003.0).election();
         assert!(election.unwrap().steps.iter().all(|step| step.members[0].role == Role::Leader));
+    }
+
+    #[test]
+    fn nothing_that_happens_after_an_election_changes_its_replay() {
+        let with = |process_state, member: &Member| Member { process_state, ..member.clone() };
+        let (follower, leader) = (member("1", Role::Follower, 4), member("1", Role::Leader, 3));
+        let [down, frozen] = [ProcessState::Down, ProcessState::Frozen];
+        for former in [with(down, &follower), with(frozen, &leader), follower.clone()] {
+            let mut recorder = recorded(5, &former, 5000.5, 5003.0);
+            let election = recorder.election().unwrap();
+            let mut members = recorder.members.clone();
+            let later = [(0, down), (2, down), (0, ProcessState::Up), (0, frozen)];
+            for (second, (index, state)) in (7..).zip(later) {
+                let at = 1000.0 * f64::from(second);
+                members[index] = Member { role: Role::Follower, ..with(state, &members[index]) };
+                recorder.record_members(at, &members);
+                recorder.record_message(&sent("1", "2", Kind::AppendAnswer, at));
+                assert_eq!(recorder.election().as_ref(), Some(&election), "at {at}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_loss_counts_however_late_the_page_learns_of_it() {
+        let crashed =
+            Member { process_state: ProcessState::Down, ..member("1", Role::Follower, 3) };
+        let election = recorded(3, &crashed, 9000.0, 5003.0).election().unwrap();
+        assert_eq!(election.steps[0].caption, "The leader, member 1, has stopped.");
     }
 
     #[test]

@@ -239,7 +239,7 @@ impl Scene {
             None => Condition::Unavailable(format!("{count}: nothing can be written.")),
             _ if cut == 1 => Condition::Degraded(format!("{count}, and a link is cut.")),
             _ if cut > 1 => Condition::Degraded(format!("{count}, and {cut} links are cut.")),
-            Some(0) => Condition::Degraded(format!("{count}: no other may fail.")),
+            Some(0) => Condition::Degraded(format!("{count}: one more failure stops all writes.")),
             Some(spare) => Condition::Degraded(format!("{count}: {spare} more may fail.")),
         }
     }
@@ -363,7 +363,7 @@ mod tests {
         scene.members.extend([down(Role::Guest), down(Role::Guest), down(Role::Learner)]);
         assert_eq!(scene.condition(), Condition::Whole);
         scene.members[0] = down(Role::Follower);
-        let text = "2 of 3 voters are up: no other may fail.".into();
+        let text = "2 of 3 voters are up: one more failure stops all writes.".into();
         assert_eq!(scene.condition(), Condition::Degraded(text));
         scene.members[1].process_state = ProcessState::Frozen;
         assert!(matches!(scene.condition(), Condition::Unavailable(_)));

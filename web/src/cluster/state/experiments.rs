@@ -14,6 +14,9 @@ use crate::cluster::rules::timers::Timers;
 use crate::cluster::state::roster::Roster;
 use crate::page::state::hosting::Hosting;
 
+/// The most members whose names are remembered: those of a full cluster.
+const NAMES_MAX: usize = api::limits::MEMBERS;
+
 type OnMessage = Box<dyn Fn(RecordedMessage)>;
 
 /// The frozen members of this page, and the faults of links. Copies share the same state.
@@ -25,6 +28,8 @@ pub(crate) struct Experiments {
     pub(crate) faults: RwSignal<Vec<Fault>>,
     pub(crate) timers: StoredValue<Timers>,
     reported: StoredValue<Reported>,
+    /// The raft ids and names in recorded messages, the newest last.
+    names: StoredValue<Vec<(u64, String)>>,
     /// Receives the messages of this page's members.
     listener: StoredValue<Option<OnMessage>, LocalStorage>,
 }
@@ -38,6 +43,7 @@ impl Experiments {
             faults: RwSignal::default(),
             timers: StoredValue::default(),
             reported: StoredValue::default(),
+            names: StoredValue::default(),
             listener: StoredValue::default(),
         }
     }
@@ -139,6 +145,19 @@ impl Experiments {
         names
     }
 
+    /// The name of a member, also if it has just gone. The Workers of a hidden page report the last
+    /// heartbeats of a leader only with the election that follows its loss.
+    fn name_of(self, raft_id: u64) -> Option<String> {
+        let mut names = self.names.write_value();
+        let known = names.iter().position(|(id, _)| *id == raft_id).map(|at| names.remove(at).1);
+        let name = self.roster.name_of(raft_id).or(known)?;
+        if names.len() == NAMES_MAX {
+            names.remove(0);
+        }
+        names.push((raft_id, name.clone()));
+        Some(name)
+    }
+
     /// Passes the messages that `reporter` has recorded to the listener.
     pub(crate) fn handle_recorded_messages(
         self,
@@ -147,7 +166,7 @@ impl Experiments {
     ) {
         let hosted = self.hosting.hosted();
         let name = |frame_name: &str| match frame_name.strip_prefix('#') {
-            Some(id) => id.parse().ok().and_then(|id| self.roster.name_of(id)),
+            Some(id) => id.parse().ok().and_then(|id| self.name_of(id)),
             None => Some(frame_name.to_owned()),
         };
         for (from, to, kind, at) in messages {

@@ -1,17 +1,20 @@
-//! Plays the last election slowly: on request, or by itself when the visitor has caused it.
+//! Shows the last election step by step: on request, or by itself when the visitor has caused it.
+
+use std::time::Duration;
 
 use leptos::prelude::*;
 
 use crate::browser::{time, visit};
-use crate::cluster::rules::replay::{Election, Step};
+use crate::cluster::rules::narration::{Round, Step};
+use crate::cluster::rules::replay::Election;
 use crate::cluster::rules::scene::{Fault, Scene, Tab};
 use crate::learn::state::lesson_facts::LessonFacts;
 
-/// How long a replay shows each step, and how long a message would take for its whole way.
-const STEP_MS: f64 = 2800.0;
-const FLIGHT_MS: f64 = 1400.0;
-/// The part of its way after which a replayed message stands still, to be looked at.
-const WAY: f64 = 0.75;
+/// The time in which a replayed message travels to the middle of its link, where it stays.
+const FLIGHT_MS: f64 = 700.0;
+const WAY: f64 = 0.5;
+/// The longest time for which the drawing waits for an awaited replay.
+const HOLD_MAX: Duration = Duration::from_secs(3);
 
 /// The loss of a leader that the visitor is about to cause.
 #[derive(Clone, PartialEq)]
@@ -22,6 +25,16 @@ pub(crate) enum Loss {
     ClosedTab(String),
 }
 
+/// What the drawing shows.
+#[derive(Clone, Default)]
+enum Playback {
+    #[default]
+    Present,
+    /// The scene before a win, since the given time. The winner is a secret until its replay.
+    Held(Scene, f64),
+    Replay(Position),
+}
+
 /// The step that a replay shows.
 #[derive(Clone)]
 struct Position {
@@ -30,7 +43,6 @@ struct Position {
     index: usize,
     /// The time at which the step has begun.
     since: f64,
-    is_paused: bool,
 }
 
 /// Copies share the same state.
@@ -39,9 +51,9 @@ pub(crate) struct Player {
     facts: LessonFacts,
     /// The last election, and the faults of links during it.
     pub(crate) election: RwSignal<Option<(Election, Vec<Fault>)>>,
-    /// The loss whose election plays by itself.
+    /// The loss whose replay begins by itself.
     pub(crate) awaited: RwSignal<Option<Loss>>,
-    position: RwSignal<Option<Position>>,
+    playback: RwSignal<Playback>,
 }
 
 impl Player {
@@ -50,12 +62,16 @@ impl Player {
             facts,
             election: RwSignal::default(),
             awaited: RwSignal::default(),
-            position: RwSignal::default(),
+            playback: RwSignal::default(),
         }
     }
 
     pub(crate) fn is_playing(self) -> bool {
-        self.position.read().is_some()
+        matches!(*self.playback.read(), Playback::Replay(_))
+    }
+
+    pub(crate) fn is_holding(self) -> bool {
+        matches!(*self.playback.read(), Playback::Held(..))
     }
 
     /// Whether the last election has followed the awaited loss.
@@ -71,57 +87,87 @@ impl Player {
         }
     }
 
-    /// Begins the replay. A user who has asked for less motion takes each step by hand.
+    /// Keeps the scene `before` a win in the drawing, if its replay may be the awaited one.
+    pub(crate) fn handle_win(self, winner: &str, before: Scene) {
+        let Some(Loss::Crash(lost) | Loss::ClosedTab(lost)) = self.awaited.get_untracked() else {
+            return;
+        };
+        match self.playback.get_untracked() {
+            Playback::Held(..) if lost == winner => self.stop(),
+            Playback::Present if lost != winner => {
+                let now = time::epoch_ms();
+                self.playback.set(Playback::Held(before, now));
+                let release = move || {
+                    if matches!(self.playback.get_untracked(), Playback::Held(_, at) if at == now) {
+                        self.stop();
+                    }
+                };
+                set_timeout(release, HOLD_MAX);
+            }
+            _ => {}
+        }
+    }
+
+    /// Shows the first step of the replay.
     pub(crate) fn play(self) {
         let Some((Election { steps, .. }, faults)) = self.election.get_untracked() else { return };
-        let is_paused = visit::prefers_reduced_motion();
         let since = time::epoch_ms();
-        self.position.set(Some(Position { steps, faults, index: 0, since, is_paused }));
+        self.playback.set(Playback::Replay(Position { steps, faults, index: 0, since }));
     }
 
     pub(crate) fn stop(self) {
-        self.position.set(None);
+        self.playback.set(Playback::Present);
     }
 
     /// Moves the replay by some steps. After its last one, the drawing shows the present again.
-    pub(crate) fn step(self, by: isize, is_paused: bool) {
-        let Some(position) = self.position.get_untracked() else { return };
+    pub(crate) fn step(self, by: isize) {
+        let Playback::Replay(position) = self.playback.get_untracked() else { return };
         let (index, count) = (position.index.saturating_add_signed(by), position.steps.len());
         if index + 1 == count {
             self.facts.count("replays");
         }
-        let since = time::epoch_ms();
-        let next = Position { index, since, is_paused, ..position };
-        self.position.set((index < count).then_some(next));
+        let next = Playback::Replay(Position { index, since: time::epoch_ms(), ..position });
+        self.playback.set(if index < count { next } else { Playback::Present });
     }
 
-    /// Takes the next step if it is due. Returns whether the replay needs further frames.
-    pub(crate) fn advance(self, now: f64) -> bool {
-        let is_due = |it: &Position| !it.is_paused && now > it.since + STEP_MS;
-        if self.position.read_untracked().as_ref().is_some_and(is_due) {
-            self.step(1, false);
-        }
-        let moves = |it: &Position| !it.is_paused || now < it.since + FLIGHT_MS;
-        self.position.read_untracked().as_ref().is_some_and(moves)
+    /// Whether the replay needs further frames.
+    pub(crate) fn is_moving(self, now: f64) -> bool {
+        untrack(|| self.read(|position| now < position.since + FLIGHT_MS)) == Some(true)
     }
 
-    /// The number of the step, the number of all steps, and what happens.
+    /// The number of the step, and the number of all steps.
+    pub(crate) fn progress(self) -> Option<String> {
+        self.read(|position| format!("{}/{}", position.index + 1, position.steps.len()))
+    }
+
     pub(crate) fn caption(self) -> Option<String> {
-        let position = self.position.read();
-        let Position { steps, index, .. } = position.as_ref()?;
-        Some(format!("{}/{} {}", index + 1, steps.len(), steps[*index].caption))
+        self.read(|position| position.steps[position.index].caption.clone())
     }
 
-    /// The scene of the replay at the time of `frame`.
+    pub(crate) fn round(self) -> Option<Round> {
+        self.read(|position| position.steps[position.index].round)
+    }
+
+    /// The scene at the time of `frame`, unless the drawing shows the present.
     pub(crate) fn scene(self, frame: RwSignal<f64>) -> Option<Scene> {
-        let position = self.position.read();
-        let position = position.as_ref()?;
-        let Step { members, mut messages, .. } = position.steps[position.index].clone();
-        let start = if visit::prefers_reduced_motion() { WAY } else { 0.0 };
-        let progress = (frame.get() - position.since) / FLIGHT_MS;
-        for message in &mut messages {
-            message.progress = progress.max(start).min(WAY);
+        if let Playback::Held(scene, _) = &*self.playback.read() {
+            return Some(scene.clone());
         }
-        Some(Scene { members, messages, faults: position.faults.clone() })
+        self.read(|position| {
+            let Step { members, mut messages, .. } = position.steps[position.index].clone();
+            let start = if visit::prefers_reduced_motion() { 1.0 } else { 0.0 };
+            let part = (frame.get() - position.since) / FLIGHT_MS;
+            for message in &mut messages {
+                message.progress = WAY * part.clamp(start, 1.0);
+            }
+            Scene { members, messages, faults: position.faults.clone() }
+        })
+    }
+
+    fn read<T>(self, read: impl FnOnce(&Position) -> T) -> Option<T> {
+        match &*self.playback.read() {
+            Playback::Replay(position) => Some(read(position)),
+            Playback::Present | Playback::Held(..) => None,
+        }
     }
 }

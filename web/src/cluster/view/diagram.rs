@@ -6,7 +6,9 @@
 use leptos::prelude::*;
 use web_sys::KeyboardEvent;
 
+use crate::cluster::rules::hint::Introduced;
 use crate::cluster::rules::name;
+use crate::cluster::rules::narration::Round;
 use crate::cluster::rules::scene::{
     self, Condition, FaultKind, Member, ProcessState, Role, Scene, Tab,
 };
@@ -38,6 +40,9 @@ const CROWDED_RADIUS_Y: f64 = 150.0;
 /// The longest name that is drawn beside a member.
 const LABEL_CHARS: usize = 14;
 
+/// The outline of a replayed message, around (0, 0).
+const BUBBLE: &str = "M-50-17H50a17 17 0 0 1 0 34H-50a17 17 0 0 1 0-34Z";
+
 /// The percentage that is left of each member's election timer.
 type TimersLeft = Signal<Vec<(String, u8)>>;
 
@@ -55,9 +60,12 @@ pub enum Part {
 pub fn Diagram(
     scene: Signal<Scene>,
     picked: RwSignal<Option<Part>>,
-    /// Whether the scene is a step of a replay.
+    /// The round of the election, if the scene is a step of a replay.
     #[prop(optional)]
-    is_replay: Option<Memo<bool>>,
+    round: Option<Memo<Option<Round>>>,
+    /// The words that captions may use; by default all.
+    #[prop(optional)]
+    introduced: Option<Memo<Introduced>>,
     /// The election timers, if they are known.
     #[prop(optional)]
     timers: Option<TimersLeft>,
@@ -118,7 +126,8 @@ pub fn Diagram(
         let (scene, names) = (scene.read(), names.read());
         let drawn =
             scene.messages.iter().filter(|m| names.contains(&m.from) && names.contains(&m.to));
-        drawn.map(|message| message.id).collect::<Vec<_>>()
+        let round = round.and_then(|round| round.get());
+        drawn.map(|message| (message.id, round)).collect::<Vec<_>>()
     };
     view! {
         <figure class="diagram" data-condition=move || condition.read().0>
@@ -132,20 +141,20 @@ pub fn Diagram(
                     <Link pair static_scene picked/>
                 </For>
                 <g aria-hidden="true">
-                    <For each=message_ids key=|id| *id let(id)>
-                        <Flight id scene circle=static_scene/>
+                    <For each=message_ids key=|it| *it let((id, round))>
+                        <Flight id round scene circle=static_scene/>
                     </For>
                 </g>
                 {sent.map(|sent| view! { <Request sent scene=static_scene/> })}
                 <For each=move || names.get() key=Clone::clone let(name)>
-                    <Node name names static_scene picked timers places/>
+                    <Node name names static_scene picked timers places introduced/>
                 </For>
             </svg>
             <Guests scene=whole picked/>
             <Strips scene=whole picked own_entry/>
             <figcaption>
                 <p class="condition" role="status">{move || condition.get().1}</p>
-                <Legend scene is_replay has_timers/>
+                <Legend scene round has_timers/>
             </figcaption>
         </figure>
     }
@@ -236,7 +245,10 @@ fn Node(
     picked: RwSignal<Option<Part>>,
     timers: Option<TimersLeft>,
     places: Option<Places>,
+    introduced: Option<Memo<Introduced>>,
 ) -> impl IntoView {
+    let text =
+        move |member: &Member| text(member, introduced.map_or(Introduced::All, |it| it.get()));
     let part = StoredValue::new(Part::Member(name.clone()));
     let stored_name = StoredValue::new(name.clone());
     let label = memo(move || name::label(&stored_name.read_value(), &names.read()));
@@ -338,7 +350,7 @@ fn role(member: &Member) -> &'static str {
     }
 }
 
-fn text(member: &Member) -> String {
+fn text(member: &Member, introduced: Introduced) -> String {
     let role = match (member.process_state, member.role) {
         (ProcessState::Down | ProcessState::Unreachable, Role::Guest) => return "left".into(),
         (ProcessState::Down, _) => return "not running".into(),
@@ -353,7 +365,12 @@ fn text(member: &Member) -> String {
         (_, Role::Learner) => "learner",
         (_, Role::Guest) => "guest",
     };
-    format!("{role} · term {}", member.term)
+    let is_known = introduced == Introduced::All || matches!(role, "leader" | "frozen");
+    let role = if is_known { role } else { "member" };
+    match introduced {
+        Introduced::Leader => role.into(),
+        Introduced::Term | Introduced::All => format!("{role} · term {}", member.term),
+    }
 }
 
 #[component]
@@ -425,10 +442,16 @@ pub fn fault_label(kind: FaultKind) -> &'static str {
     }
 }
 
-/// A message in flight.
+/// A message in flight. In a replay, which has a `round`, it is a label with what it says.
 #[component]
-fn Flight(id: u64, scene: Signal<Scene>, circle: Memo<Scene>) -> impl IntoView {
+fn Flight(
+    id: u64,
+    round: Option<Round>,
+    scene: Signal<Scene>,
+    circle: Memo<Scene>,
+) -> impl IntoView {
     let message = scene.with_untracked(|s| s.messages.iter().find(|m| m.id == id).cloned());
+    let words = message.as_ref().zip(round).map(|(message, round)| round.words(message.kind));
     let (kind, mark) = message.map_or(("other", ""), |m| mark(m.kind));
     let at = move || {
         scene.with(|s| {
@@ -441,8 +464,9 @@ fn Flight(id: u64, scene: Signal<Scene>, circle: Memo<Scene>) -> impl IntoView {
         })
     };
     view! {
-        <g class="flight" data-kind=kind transform=at>
-            <path d=mark/>
+        <g class="flight" class:trial=round == Some(Round::Trial) data-kind=kind transform=at>
+            <path d=if words.is_some() { BUBBLE } else { mark }/>
+            {words.map(|words| view! { <text dy="0.35em">{words}</text> })}
         </g>
     }
 }

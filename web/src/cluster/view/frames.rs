@@ -10,7 +10,7 @@ use crate::reactive::memo;
 /// With more members than this, frames would overlap, and captions name the tabs instead.
 const FRAMED_MEMBERS_MAX: usize = 5;
 /// The space from a member's centre to its frame: at its sides, beyond its caption, and opposite.
-const SIDE: f64 = 70.0;
+const SIDE: f64 = 80.0;
 const WITH_CAPTION: f64 = 58.0;
 const WITHOUT_CAPTION: f64 = 38.0;
 

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 
 use crate::browser::{time, visit};
 use crate::cluster::rules::card::{Location, State};
-use crate::cluster::rules::hint::{self, Action, Visit};
+use crate::cluster::rules::hint::{self, Action, Introduced, Visit};
 use crate::cluster::state::player::Loss;
 use crate::cluster::view::invite::InviteButton;
 use crate::cluster::view::live::Live;
@@ -19,13 +19,6 @@ use crate::shared::rules::text;
 const POLL_MS: u32 = 200;
 /// How often the lead is offered to that member. A cluster with users may refuse each time.
 const TRANSFERS_MAX: u32 = 20;
-
-/// The program with which the story ends. README has it too, where a test runs it.
-const PROGRAM: &str = "import { open } from 'kvorum';
-const etcd = await open();
-await etcd.put('color', 'red');
-console.log((await etcd.get('color')).kvs[0].value);
-await etcd.close();";
 
 /// The visitor's step in the story of the first minute. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -55,6 +48,8 @@ impl Story {
                 wait("Connecting…")
             } else if moving.get().is_some_and(is_elsewhere) {
                 wait("The leader is moving to its own tab…")
+            } else if live.player.is_holding() {
+                wait(hint::ELECTING)
             } else {
                 hint::hint(&live.static_scene.read(), &visit)
             }
@@ -66,7 +61,22 @@ impl Story {
                 has_seen_failure.set(true);
             }
         });
-        Self { live, hint, has_seen_failure, moving }
+        let story = Self { live, hint, has_seen_failure, moving };
+        effect(move || {
+            if story.is_over() {
+                story.leave();
+            }
+        });
+        story
+    }
+
+    pub(crate) fn is_over(self) -> bool {
+        self.hint.read().1 == Some(Action::End)
+    }
+
+    /// Shows all that the story has held back.
+    pub(crate) fn leave(self) {
+        self.live.introduction.reach(Introduced::All);
     }
 
     /// Whether the next step is the form's.
@@ -82,7 +92,7 @@ impl Story {
 pub(crate) fn NextStep(story: Story) -> impl IntoView {
     let (page, connection) = (page(), connection());
     let Story { live, hint, has_seen_failure, moving } = story;
-    let is_over = move || hint.read().1 == Some(Action::End);
+    let is_over = move || story.is_over();
     let label = move || match hint.get().1? {
         Action::Wait | Action::Put | Action::CloseTab | Action::End => None,
         Action::OwnTab(_) => Some("Give the leader its own tab".into()),
@@ -124,20 +134,26 @@ pub(crate) fn NextStep(story: Story) -> impl IntoView {
         Some(Action::Mend) => page.experiments.heal(),
     };
     view! {
-        <div class="next-step" class:ended=is_over>
-            <p role="status">{move || hint.get().0}</p>
+        <div class="next-step">
+            <p role="status">{move || emphasized(hint.get().0)}</p>
             <progress aria-label="Waiting" hidden=move || hint.get().1 != Some(Action::Wait)/>
             <button type="button" class="primary" hidden=move || label().is_none() on:click=press>
                 {label}
             </button>
-            <pre class="mono" hidden=move || !is_over()>{PROGRAM}</pre>
             <div class="actions" hidden=move || !is_over()>
-                <a class="button primary" href="docs/peers.html" target="_blank">"Next: peers"</a>
-                <a class="button" href="#/learn">"Take a lesson"</a>
+                <a class="button primary" href="#/learn">"Take a lesson"</a>
                 <InviteButton name="Invite somebody"/>
             </div>
         </div>
     }
+}
+
+/// A sentence in which the words between `**` stand out.
+pub(crate) fn emphasized(sentence: String) -> AnyView {
+    let part = |(index, text): (usize, &str)| {
+        view! { <span class:introduced=index % 2 == 1>{text.to_owned()}</span> }
+    };
+    sentence.split("**").enumerate().map(part).collect_view().into_any()
 }
 
 fn visit(page: Page, has_seen_failure: bool) -> Visit {

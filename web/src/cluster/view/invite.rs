@@ -180,10 +180,10 @@ fn Invitations(is_open: RwSignal<bool>) -> impl IntoView {
             </label>
             <label>
                 <input type="checkbox" bind:checked=asks_name/>
-                " is asked for a name"
+                " ask each guest for a name"
             </label>
             <label>
-                "from "
+                "From "
                 <input type="text" class="from" autocomplete="name" placeholder="your name"
                     aria-label="From" bind:value=from/>
             </label>

@@ -20,10 +20,14 @@ use crate::shared::rules::{bytes, text};
 use crate::shared::view::focus;
 
 const WAITING: &str = "Waiting for the answer…";
+/// The words between an answer and its source.
+const SAYS: &str = ", says member ";
 const SHOWN_KEYS: i64 = 6;
 /// The most keys that are sorted for the list. A member reads all of them for that.
 const SORTED_KEYS_MAX: i64 = 2000;
 const POLL_MS: u32 = 200;
+/// How often a waiting request looks whether it may be sent.
+const TURN_POLL_MS: u32 = 20;
 /// The pause after a reading of the list, as a multiple of the time that it took, and its bound.
 const PAUSE_FACTOR: f64 = 5.0;
 const PAUSE_MAX_MS: f64 = 5000.0;
@@ -108,6 +112,17 @@ pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
             shows_more.set(true);
         }
     });
+    effect(move || {
+        if shows_more.get() {
+            story.leave();
+        }
+    });
+    // The story has not introduced revisions, so its style sheet hides who has answered.
+    let answer = move || {
+        let mut what = outcome.get();
+        let source = what.split_off(what.rfind(SAYS).unwrap_or(what.len()));
+        view! { {what}<span class="source">{source}</span> }
+    };
     let is_brief = move || !shows_more.get();
     view! {
         <form class="at-hand" class:brief=is_brief on:submit=put>
@@ -131,7 +146,7 @@ pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
                 <option value="serializable">"serializable read"</option>
             </select>
             <p role="status" class:failed=has_failed>
-                {outcome}{obstacle}<span class="failed">{earlier}</span>
+                {answer}{obstacle}<span class="failed">{earlier}</span>
             </p>
         </form>
         <NewestKeys/>
@@ -186,7 +201,7 @@ async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
     let is_behind = || queue.try_with_value(|queue| queue.first() != Some(&number)) == Some(true);
     queue.try_update_value(|queue| queue.push(number));
     while untrack(is_electing) || is_behind() {
-        time::sleep(POLL_MS).await;
+        time::sleep(TURN_POLL_MS).await;
     }
 }
 
@@ -211,7 +226,7 @@ fn describe(page: Page, result: Result<Response, Error>, is_write: bool, known: 
     let answered = page.connection.answered(&response, 0.0);
     let (member, revision) = (page.roster.label(&answered.by), answered.revision);
     let age = (revision < known).then(|| format!(" Its copy is old: the cluster is at {known}."));
-    format!("{what}, says member {member} at revision {revision}.{}", age.unwrap_or_default())
+    format!("{what}{SAYS}{member} at revision {revision}.{}", age.unwrap_or_default())
 }
 
 /// The keys that were written last. Each is a link to the editor.

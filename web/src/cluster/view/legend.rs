@@ -5,6 +5,7 @@ use std::time::Duration;
 use leptos::prelude::*;
 
 use crate::browser::time;
+use crate::cluster::rules::narration::Round;
 use crate::cluster::rules::scene::{Kind, Scene};
 use crate::cluster::view::strips::{SHOWN_ENTRIES, stage_label};
 use crate::learn::view::word::Word;
@@ -30,7 +31,7 @@ const STAGES: [(&str, &str); 4] =
 #[component]
 pub(crate) fn Legend(
     scene: Signal<Scene>,
-    is_replay: Option<Memo<bool>>,
+    round: Option<Memo<Option<Round>>>,
     has_timers: Memo<bool>,
 ) -> impl IntoView {
     let tick = Trigger::new();
@@ -38,7 +39,7 @@ pub(crate) fn Legend(
     on_cleanup(move || timer.iter().for_each(IntervalHandle::clear));
     let seen = Memo::new(move |before: Option<&Vec<(&'static str, f64)>>| {
         tick.track();
-        let (now, lingers) = (time::now_ms(), is_replay.is_none_or(|is_replay| !is_replay.get()));
+        let (now, lingers) = (time::now_ms(), round.is_none_or(|round| round.get().is_none()));
         let mut seen = before.cloned().unwrap_or_default();
         seen.retain(|(_, at)| lingers && now < at + LINGER_MS);
         for sign in signs(&scene.read()) {
@@ -56,6 +57,7 @@ pub(crate) fn Legend(
             <li hidden=is_hidden(kind)>
                 <svg viewBox="-8 -8 16 16" aria-hidden="true" data-kind=kind><path d=mark/></svg>
                 <Word word=word.into() written=written.into()/>
+                {(kind == "heartbeat").then_some("(few are drawn)")}
             </li>
         }
     };

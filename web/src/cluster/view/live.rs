@@ -8,17 +8,21 @@ use leptos::prelude::*;
 use crate::browser::worker::Reported;
 use crate::browser::{sight, storage, time, visit};
 use crate::cluster::rules::flight::{Flights, RecordedMessage};
+use crate::cluster::rules::hint::{self, Introduced};
+use crate::cluster::rules::narration::Round;
 use crate::cluster::rules::replay::{News, Recorder};
 use crate::cluster::rules::scene::FaultKind::{Cut, Lossy, Slow};
 use crate::cluster::rules::scene::{Fault, FaultKind, Member, Message, Role, Scene};
 use crate::cluster::rules::sent::{self, Sent};
 use crate::cluster::rules::{live, name};
+use crate::cluster::state::introduction::Introduction;
 use crate::cluster::state::places::places;
 use crate::cluster::state::player::Player;
 use crate::cluster::view::diagram::{Diagram, Part};
+use crate::cluster::view::example::Example;
 use crate::cluster::view::hint::{NextStep, Story};
 use crate::cluster::view::keys::KeysAtHand;
-use crate::cluster::view::replay::{ReplayButton, ReplayControls};
+use crate::cluster::view::replay::{ReplayButton, ReplayControls, listen_to_keys};
 use crate::learn::view::course::Lessons;
 use crate::learn::view::kubernetes::Kubernetes;
 use crate::page::Page;
@@ -53,9 +57,10 @@ pub(crate) struct Live {
     flights: StoredValue<Flights>,
     recorder: StoredValue<Recorder>,
     pub(crate) player: Player,
+    pub(crate) introduction: Introduction,
     /// Whether the drawing is within the window, and whether it can also be seen there.
     is_in_view: RwSignal<bool>,
-    is_seen: Memo<bool>,
+    pub(crate) is_seen: Memo<bool>,
     /// The time of the current frame.
     frame: RwSignal<f64>,
     is_frame_requested: StoredValue<bool>,
@@ -80,6 +85,7 @@ impl Live {
             flights: StoredValue::new(Flights::new(visit::prefers_reduced_motion())),
             recorder: StoredValue::default(),
             player: Player::new(page.lesson_facts),
+            introduction: Introduction::new(&page.address().cluster),
             is_in_view,
             is_seen: memo(move || is_in_view.get() && !is_hidden.get()),
             frame: RwSignal::default(),
@@ -113,6 +119,11 @@ impl Live {
                 untrack(|| live.animate());
             }
         });
+        effect(move || {
+            if live.player.round() == Some(Round::Real) {
+                live.introduction.reach(Introduced::Term);
+            }
+        });
         if page.source.runs_members() {
             set_interval(move || live.read_timers(), TIMER_INTERVAL);
         }
@@ -129,6 +140,14 @@ impl Live {
         self.wants_details.get() || lessons.open.read().is_some()
     }
 
+    /// The words that the first screen uses. Only a visitor's own cluster has the story.
+    pub(crate) fn introduced(self, lessons: Lessons) -> Introduced {
+        match self.page.roster.is_in_browser() && !self.has_details(lessons) {
+            true => self.introduction.reached(),
+            false => Introduced::All,
+        }
+    }
+
     fn read_timers(self) {
         if !self.is_seen.get_untracked() {
             return;
@@ -136,7 +155,7 @@ impl Live {
         let (timers, now) = (self.page.experiments.timers.read_value(), time::epoch_ms());
         let left = |member: &Member| Some((member.name.clone(), timers.left(&member.name, now)?));
         let mut all = Vec::new();
-        if !untrack(|| self.player.is_playing()) {
+        if !untrack(|| self.player.is_playing() || self.player.is_holding()) {
             let scene = self.static_scene.read_untracked();
             all.extend(scene.members.iter().filter(|m| m.votes()).filter_map(left));
         }
@@ -172,23 +191,37 @@ impl Live {
         let may_wait = self.is_flooded()
             && self.is_seen.get_untracked()
             && self.static_scene.with_untracked(is_same);
+        let before = (news == Some(Some(News::Elected))).then(|| self.static_scene.get_untracked());
         self.undrawn.set_value(Some(members));
         if may_wait {
             self.animate();
         } else {
             self.draw_members();
         }
+        if let Some(before) = before
+            && let Some(winner) = hint::leader(&self.static_scene.read_untracked())
+        {
+            self.player.handle_win(&winner.name, before);
+        }
         if let Some(news) = news.flatten() {
-            set_timeout(move || self.offer_replay(news), REPLAY_DELAY);
+            let faults = self.page.experiments.faults.get_untracked();
+            set_timeout(move || self.offer_replay(news, faults), REPLAY_DELAY);
         }
     }
 
-    fn offer_replay(self, news: News) {
+    fn offer_replay(self, news: News, faults: Vec<Fault>) {
         let election = self.recorder.with_value(Recorder::election);
-        if election.is_some() || news == News::Elected {
-            let faults = self.page.experiments.faults.get_untracked();
-            self.player.election.set(election.map(|election| (election, faults)));
-        }
+        let offered = match (news, self.player.election.get_untracked(), election) {
+            (News::Elected, _, new) | (_, None, new) => new.map(|new| (new, faults)),
+            // A stop matters only if it is that of the former leader.
+            (_, Some((old, faults)), Some(new))
+                if new.former_leader.is_some() && new.former_leader != old.former_leader =>
+            {
+                Some((new, faults))
+            }
+            _ => return,
+        };
+        self.player.election.set(offered);
     }
 
     fn record(self, message: RecordedMessage) {
@@ -234,7 +267,7 @@ impl Live {
         let now = time::epoch_ms();
         let in_flight = self.flights.try_update_value(|flights| flights.messages(now));
         let in_flight = in_flight.unwrap_or_default();
-        if self.player.advance(now) || !in_flight.is_empty() {
+        if self.player.is_moving(now) || !in_flight.is_empty() {
             self.animate();
         }
         self.frame.set(now);
@@ -284,7 +317,11 @@ impl Live {
 }
 
 #[component]
-pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
+pub(crate) fn LiveDiagram(
+    live: Live,
+    lessons: Lessons,
+    introduced: Memo<Introduced>,
+) -> impl IntoView {
     let picked = RwSignal::new(None::<Part>);
     effect(move || {
         // On a phone, the buttons of what was picked in the last lesson would cover the logs.
@@ -307,6 +344,15 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
         _ if is_replaying.get() => view! { <ReplayControls player=live.player/> }.into_any(),
         None if is_guest.get() => say("Pick a guest to see its log."),
         _ if !source.runs_members() => say("This page sees only its own server's log and links."),
+        None if introduced.get() != Introduced::All => {
+            let leave = move |_| live.introduction.reach(Introduced::All);
+            view! {
+                <button type="button" class="leave" on:click=leave>
+                    "Show the logs and lessons" <kbd aria-hidden="true">"Esc"</kbd>
+                </button>
+            }
+            .into_any()
+        }
         None => say("Pick a member to crash or freeze it, or a link to cut it."),
         Some(Part::Member(name)) => view! { <MemberControls name/> }.into_any(),
         Some(_) if !is_own_link.get() => say("Only a tab at an end of this link can change it."),
@@ -337,11 +383,6 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     effect(move || is_own_newer.set(of_guest.read().is_none()));
     let newest = move || if is_own_newer.get() { sent.get() } else { of_guest.get() };
     let sent = Signal::derive(move || newest().filter(|_| !is_replaying.get()));
-    // The logs of an unused cluster would explain nothing.
-    let is_unused = memo(move || {
-        let has_writes = live.static_scene.read().members.iter().any(|member| member.revision > 1);
-        !has_writes && !live.has_details(lessons)
-    });
     // The model of Kubernetes draws its requests to this member.
     let serving = move || {
         page.connection.reroutes.track();
@@ -361,14 +402,20 @@ pub(crate) fn LiveDiagram(live: Live, lessons: Lessons) -> impl IntoView {
     });
     let story = move || {
         let story = Story::new(live);
-        view! { <NextStep story/><KeysAtHand story/> }
+        view! {
+            <NextStep story/>
+            <KeysAtHand story/>
+            <Show when=move || story.is_over()><Example/></Show>
+        }
     };
+    listen_to_keys(live);
     view! {
-        <div class="panel live" node_ref=panel class:unused=is_unused data-serving=serving
+        <div class="panel live" node_ref=panel data-serving=serving
             data-replays=move || is_replaying.get().to_string()>
             <Show when=has_keys>{story()}</Show>
             <Kubernetes lessons/>
-            <Diagram scene=memo(move || live.shown()).into() picked is_replay=is_replaying
+            <Diagram scene=memo(move || live.shown()).into() picked introduced
+                round=memo(move || live.player.round())
                 timers=live.timers.into() sent places=places(page, connection())
                 own_entry=live.own_entry()/>
             <div class="controls">

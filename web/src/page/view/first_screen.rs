@@ -4,7 +4,8 @@ use leptos::ev::MouseEvent;
 use leptos::prelude::*;
 
 use crate::browser::visit;
-use crate::cluster::rules::hint;
+use crate::cluster::rules::hint::{self, Introduced};
+use crate::cluster::rules::scene::{Member, Tab};
 use crate::cluster::view::guest::Welcome;
 use crate::cluster::view::invite::Invite;
 use crate::cluster::view::live::{Live, LiveDiagram};
@@ -40,17 +41,23 @@ pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
     let is_members_tab = member.is_some();
     let headline = memo(move || match &member {
         Some(name) => {
-            let may_close = hint::goes_on_without(&live.static_scene.read(), name);
+            // The story goes on with an election only once the member leads from this tab.
+            let scene = live.static_scene.read();
+            let is_own = |leader: &Member| leader.name == *name && leader.tab == Some(Tab::This);
+            let may_close =
+                hint::leader(&scene).is_some_and(is_own) && hint::goes_on_without(&scene, name);
             (format!("This tab is for member {name}. "), may_close.then_some("You may close it."))
         }
         None if is_in_browser.get() => {
             ("An etcd cluster, live in your browser. ".into(), Some("Try to break it."))
         }
-        None => ("This etcd cluster is live, and shared. ".into(), None),
+        None => ("This etcd cluster is shared. ".into(), None),
     });
+    let introduced = memo(move || live.introduced(lessons));
     let is_bare = !page.source.runs_members() || visit::parameter("show").is_some();
     view! {
-        <section class="first-screen" class:bare=is_bare class:of-member=is_members_tab>
+        <section class="first-screen" class:bare=is_bare class:of-member=is_members_tab
+            class:introducing=move || introduced.get() != Introduced::All>
             <header>
                 <h2>{move || headline.get().0} <em>{move || headline.get().1}</em></h2>
                 <p>
@@ -61,7 +68,7 @@ pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
             </header>
             <ul class="ways" aria-label="Ways in">{WAYS.map(way)}</ul>
             <Invite/>
-            <LiveDiagram live lessons/>
+            <LiveDiagram live lessons introduced/>
         </section>
     }
 }

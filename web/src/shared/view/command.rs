@@ -58,7 +58,7 @@ pub(crate) fn Command(command: String, #[prop(optional)] is_done: bool) -> impl 
 }
 
 #[component]
-fn CopyButton(text: String) -> impl IntoView {
+pub(crate) fn CopyButton(text: String) -> impl IntoView {
     let (copied, set_copied) = signal(false);
     let shown = text.clone();
     let copy = move |_| {
@@ -67,7 +67,7 @@ fn CopyButton(text: String) -> impl IntoView {
             if clipboard::copy(&text).await {
                 set_copied.set(true);
                 time::sleep(COPIED_MS).await;
-                set_copied.set(false);
+                set_copied.try_set(false);
             }
         });
     };
