@@ -23,8 +23,7 @@ const HEAD = ['', 'callers', 'puts/s', 'p50 ms', 'p99 ms', 'puts a flush'];
 
 scene('puts in a browser', async (stage) => {
   const site = await stage.site({
-    'browser.js': (text) => text.replace('host = new Host(', 'host = self.host = new Host('),
-    'host.js': countSyncs,
+    'browser.js': (text) => countSyncs(text).replace('host = new Host(', 'host = self.host = new Host('),
   });
   const hub = await stage.hub({ site });
   const browser = await stage.browser(hub);
@@ -82,7 +81,7 @@ scene('puts in Node', async (stage) => {
 
 /** Has the host of a member count its flushes. */
 function countSyncs(text) {
-  return text.replace('  #sync() {\n', '  syncs = 0;\n\n  #sync() {\n    this.syncs += 1;\n');
+  return text.replace(/^ *#sync\(\) \{\n/m, '  syncs = 0;\n\n  #sync() {\n    this.syncs += 1;\n');
 }
 
 /** Asks the Worker that listens there. */

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 /** Runs in the page: holds its files back until `release`, and collects the errors of its Workers. */
 function startLate() {
@@ -33,3 +34,33 @@ scene('members that wait for their start do not crash when the section changes',
   await tab.leader();
   assert.deepEqual(await tab.page.evaluate(() => globalThis.workerErrors), []);
 });
+
+/** Runs in the page: lets its module start only once the members' Workers exist. */
+function awaitWorkers() {
+  const instantiate = WebAssembly.instantiateStreaming;
+  WebAssembly.instantiateStreaming = async (...args) => {
+    while (!globalThis.earlyWorkers?.size) await new Promise((resume) => setTimeout(resume, 20));
+    return instantiate(...args);
+  };
+}
+
+scene(
+  'the page takes the Workers that began before it, and those that it leaves end',
+  async (stage) => {
+    const hub = await stage.hub();
+    const browser = await stage.browser(hub);
+    const lab = await browser.open('/?lab');
+    await lab.page.locator('.diagram').waitFor();
+    assert.equal(lab.workersSeen, 0);
+
+    await browser.context.addInitScript(awaitWorkers);
+    const invalid = await browser.open('/?members=1,a');
+    await invalid.says('[role=alert]', /invalid/);
+    await until('the end', () => invalid.workersSeen === 3 && invalid.page.workers().length === 0);
+
+    const tab = await browser.open('/');
+    await tab.leader();
+    assert.equal(tab.workersSeen, 3);
+  },
+  { long: true, chromium: 'it counts Workers' },
+);

@@ -74,8 +74,8 @@ scene('a browser loads the files of a page once, and anew when the site has chan
   const asked = server.asked.filter((path) => !path.startsWith('/offline'));
   assert.deepEqual([...new Set(asked)].sort(), ['/', '/build.json']);
 
-  const style = `${await readFile(join(host, 'style.css'))}:root { --of: the-next-build; }`;
-  await writeFile(join(host, 'style.css'), style);
+  const style = `${await readFile(join(host, 'page.css'))}:root { --of: the-next-build; }`;
+  await writeFile(join(host, 'page.css'), style);
   const edit = async (name, change) => {
     const text = await readFile(join(host, name), 'utf8');
     await writeFile(join(host, name), change(text));
@@ -84,7 +84,7 @@ scene('a browser loads the files of a page once, and anew when the site has chan
   for (const name of ['index.html', 'assets/boot.js']) {
     await edit(name, (text) => text.replaceAll(build, `next-${build}`));
   }
-  const hashes = await Promise.all(['style.css', 'assets/boot.js'].map(async (name) =>
+  const hashes = await Promise.all(['page.css', 'assets/boot.js'].map(async (name) =>
     [name, createHash('sha256').update(await readFile(join(host, name))).digest('base64')]));
   await edit('build.json', (text) => {
     const file = JSON.parse(text);
@@ -102,7 +102,7 @@ scene('a browser loads the files of a page once, and anew when the site has chan
     server.asked.length = 0;
     await tab.page.reload();
     await tab.leader();
-    return !server.asked.includes('/style.css');
+    return !server.asked.includes('/page.css');
   });
   assert.equal(await next(), 'the-next-build');
 });

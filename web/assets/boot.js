@@ -29,4 +29,4 @@ import(`${path}.js?{{build}}`).then(start).catch((error) => {
   if (box) {
     box.textContent = `The web UI could not be started: ${error?.message ?? error}`;
   }
-});
+}).then(() => dispatchEvent(new Event("kvorum-started"))); // for early-workers.js

@@ -28,7 +28,8 @@ export class MixedCluster {
   }
 
   async #start(stage) {
-    const site = await stage.site({ 'host.js': (text) => text.replace(...SECOND_LINK) });
+    const addLink = (text) => text.replace(...SECOND_LINK);
+    const site = await stage.site({ 'host.js': addLink, 'browser.js': addLink });
     [this.#stage, this.#site] = [stage, site];
     const [shared, ...ports] = await lastingPorts(1 + KINDS.length);
     const hub = (port, slots) => {

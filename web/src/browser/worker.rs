@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use api::identity::ClusterId;
 use api::report::{MemberReport, MessageKind};
-use js_sys::{Array, Uint8Array};
+use js_sys::{Array, Map, Uint8Array};
 use wasm_bindgen::prelude::*;
 use web_sys::{ErrorEvent, MessageChannel, MessageEvent, MessagePort, WorkerOptions, WorkerType};
 
@@ -111,8 +111,8 @@ impl Worker {
         let options = WorkerOptions::new();
         options.set_type(WorkerType::Module);
         options.set_name(name);
-        let inner =
-            web_sys::Worker::new_with_options(SCRIPT, &options).map_err(|e| js::error_text(&e))?;
+        let create = || web_sys::Worker::new_with_options(SCRIPT, &options);
+        let inner = take_early(name).map_or_else(create, Ok).map_err(|e| js::error_text(&e))?;
         let on_event = handle.clone();
         let on_message = Closure::new(move |event: MessageEvent| {
             if let Some(message) = decode(&event.data()) {
@@ -177,6 +177,14 @@ impl Drop for Worker {
         self.inner.set_onerror(None);
         self.inner.terminate();
     }
+}
+
+/// Takes the Worker of this name that `assets/early-workers.js` has started, if there is one.
+fn take_early(name: &str) -> Option<web_sys::Worker> {
+    let early = js::get(&js_sys::global(), "earlyWorkers").dyn_into::<Map>().ok()?;
+    let worker = early.get(&name.into());
+    early.delete(&name.into());
+    worker.is_object().then(|| worker.unchecked_into())
 }
 
 fn encode(message: &ToWorker) -> JsValue {

@@ -8,7 +8,7 @@ use litemap::LiteMap;
 use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::channel::Channel;
-use crate::browser::{build, offline, visit};
+use crate::browser::{build, offline, time, visit};
 use crate::cluster::rules::card;
 use crate::cluster::state::{experiments, roster};
 use crate::data::state::{archive, quota};
@@ -20,6 +20,9 @@ use crate::page::rules::source::Source;
 use crate::page::state::connection::{Carrier as _, Connection};
 use crate::page::state::{alarms, hosting, hub, ports, restore};
 use crate::reactive::{effect, memo};
+
+/// How often the page looks for a first report, before it installs the service worker.
+const REPORT_POLL_MS: u32 = 1000;
 
 /// The state of the page's link to the hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -126,6 +129,10 @@ impl Page {
         // A service worker would also cache the pages of a server or a hub on the same host.
         if source == Source::Static {
             spawn_local(async move {
+                // It fetches the whole site, so the members' module goes first.
+                while local.read_untracked().is_empty() && remote.read_untracked().is_empty() {
+                    time::sleep(REPORT_POLL_MS).await;
+                }
                 if !page.address().is_without_hub || build::source().await == Source::Static {
                     offline::install().await;
                 }

@@ -8,6 +8,7 @@
 
 mod archive;
 pub(crate) mod bindgen;
+mod bundle;
 pub(crate) mod constants;
 mod deb;
 pub(crate) mod dist;

@@ -7,7 +7,7 @@
 //! kvorum_web.js, …_bg.wasm   the page
 //! kvorum_worker.js, …        the node
 //! *.js                       web/scripts/*.js, and what they import from worker/package
-//! style.css, assets/…        web/style.css, web/assets/…
+//! *.css, assets/…            web/*.css, web/assets/…; page.css contains the sheets that it imports
 //! lessons/…                  web/lessons/…, each NAME.md also as NAME.txt
 //! docs/*.html                the pages that the index lists, with the template web/manual.html
 //! *.br                       each of these files but the lessons, compressed for servers
@@ -26,7 +26,7 @@ use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest as _, Sha256};
 
 use super::size::{self, Sizes};
-use super::{bindgen, generated, link, manual, shrink};
+use super::{bindgen, bundle, generated, link, manual, shrink};
 
 /// The files of a site by their path in it.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -79,6 +79,7 @@ pub(crate) fn build(kind: Kind, dir: &Path, id: Option<&str>) -> Result<Files> {
 pub(crate) fn assemble(modules: &Files, id: Option<&str>) -> Result<(Files, String)> {
     let mut files = linked(modules)?;
     collect_documents(&mut files)?;
+    bundle::first_load(&mut files)?;
     shrink::first_load(&mut files);
     let build = fill(&mut files, id)?;
     Ok((files, build))
@@ -108,7 +109,9 @@ fn collect_documents(files: &mut Files) -> Result<()> {
     let text = text.with_context(|| format!("cannot read {}", index.display()))?;
     let url = std::env::var(URL_VARIABLE).unwrap_or_default();
     insert(files, "index.html".into(), with_site_url(&text, &url)?.into_bytes())?;
-    insert(files, "style.css".into(), fs::read(root::path("web/style.css"))?)?;
+    for name in ["style.css", bundle::STYLES] {
+        insert(files, name.into(), fs::read(root::path("web").join(name))?)?;
+    }
     let mut lessons = Files::new();
     collect(&root::path("web/lessons"), LESSONS_DIR, &mut lessons)?;
     for (name, bytes) in lessons {

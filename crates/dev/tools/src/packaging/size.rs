@@ -10,12 +10,12 @@ use anyhow::{Result, bail};
 use super::site::File;
 
 /// The budget for all files of a first visit, in bytes.
-const LOAD_MAX: usize = 1_220_000;
+const LOAD_MAX: usize = 1_230_000;
 
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, a page
-/// without a hub, or the previews of links.
-const ON_DEMAND: [&str; 25] = [
+/// without a hub, or the previews of links. Or they are part of `browser.js` or `page.css`.
+const ON_DEMAND: [&str; 36] = [
     "docs/",
     "lessons/",
     "assets/building.js",
@@ -33,11 +33,22 @@ const ON_DEMAND: [&str; 25] = [
     "assets/reader.js",
     "assets/terminal",
     "assets/viewer.js",
+    "constants.js",
     "convert.js",
+    "error-",
     "folder.js",
+    "host.js",
+    "kvorum_worker.js",
+    "lifecycle.js",
     "offline",
+    "opfs.js",
+    "recording.js",
     "restore.js",
     "restorer.js",
+    "resume.js",
+    "socket-state.js",
+    "stage.js",
+    "style.css",
     "tabs.js",
     "unpack.js",
     "wasm.js",
@@ -107,7 +118,7 @@ mod tests {
         };
         assert!(check("other.wasm", LOAD_MAX).is_ok());
         let large = check("other.wasm", LOAD_MAX + 1);
-        assert!(large.unwrap_err().to_string().contains("1220.0 KB"));
+        assert!(large.unwrap_err().to_string().contains("1230.0 KB"));
         assert!(check("docs/large.html", LOAD_MAX + 1).is_ok());
     }
 }

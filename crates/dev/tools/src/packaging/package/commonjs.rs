@@ -116,25 +116,29 @@ pub(super) fn rewrite(module: &str, source: impl Fn(&str) -> String) -> Result<R
             }
             let is_import = line.starts_with("import ");
             let (names, from) = parts(&statement)?;
-            if !is_import && names.contains(" as ") {
-                bail!("commonjs.rs does not support renamed exports: {statement}");
+            if !is_import && from.is_some() && names.contains(" as ") {
+                bail!("commonjs.rs does not support renamed re-exports: {statement}");
             }
+            let listed = names.split(['{', '}', ',']).map(str::trim).filter(|it| !it.is_empty());
+            let listed = listed.map(|name| name.split_once(" as ").unwrap_or((name, name)));
             imports.extend(from.map(str::to_owned));
             if names == "*" {
                 stars.extend(from.map(str::to_owned));
             } else if !is_import {
-                let listed = names.split(['{', '}', ',', ' ']).filter(|name| !name.is_empty());
-                exported.extend(listed.map(str::to_owned));
+                exported.extend(listed.clone().map(|(_, name)| name.to_owned()));
             }
             text += &match (is_import, names, from.map(&source)) {
                 (true, names, Some(source)) => {
-                    format!("const {} = {source};\n", names.replace(" as ", ": "))
+                    let pattern = names.trim_start_matches("* as ").replace(" as ", ": ");
+                    format!("const {pattern} = {source};\n")
                 }
                 (false, "*", Some(source)) => format!("Object.assign(exports, {source});\n"),
                 (false, names, Some(source)) => {
                     format!("{{ const {names} = {source}; Object.assign(exports, {names}); }}\n")
                 }
-                (false, names, None) => format!("Object.assign(exports, {names});\n"),
+                (false, _, None) => {
+                    listed.map(|(local, name)| format!("exports.{name} = {local};\n")).collect()
+                }
                 (true, _, None) => bail!("commonjs.rs does not support: {statement}"),
             };
         } else {
@@ -161,7 +165,8 @@ fn parts(statement: &str) -> Result<(&str, Option<&str>)> {
         Some((names, from)) => (names, Some(from.trim_matches('\''))),
         None => (rest, None),
     };
-    if names != "*" && !(names.starts_with('{') && names.ends_with('}')) {
+    let is_namespace = statement.starts_with("import * as ");
+    if names != "*" && !is_namespace && !(names.starts_with('{') && names.ends_with('}')) {
         bail!("commonjs.rs does not support: {statement}");
     }
     Ok((names, from))
@@ -194,6 +199,6 @@ mod tests {
     fn an_unknown_syntax_is_refused() {
         assert!(convert("import all from './all.js';\n").is_err());
         assert!(convert("export default 1;\n").is_err());
-        assert!(convert("export { a as b };\n").is_err());
+        assert!(convert("export { a as b } from './a.js';\n").is_err());
     }
 }

@@ -21,8 +21,7 @@ const FILE: &str = "node/joined.js";
 const DIR: &str = "joined/";
 
 pub(super) fn add(files: &mut Files) -> Result<()> {
-    let mut joined = Joined::default();
-    joined.add(files, ENTRY)?;
+    let joined = Joined::new(files, ENTRY)?;
     for (path, names) in &joined.exports {
         let place = format!("{DIR}{path}");
         let (file, names) = (relative(&place, FILE), Vec::from_iter(names.clone()).join(", "));
@@ -38,15 +37,24 @@ pub(super) fn add(files: &mut Files) -> Result<()> {
     entries.try_for_each(|entry| copy(files, entry))
 }
 
+/// A module with all that it imports, for a file in its directory.
 #[derive(Default)]
-struct Joined {
-    text: String,
+pub(in crate::packaging) struct Joined {
+    entry: String,
+    /// Statements that fill an object `$modules`.
+    pub(in crate::packaging) text: String,
     begun: BTreeSet<String>,
     /// The exported names of each module in the text.
     exports: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Joined {
+    pub(in crate::packaging) fn new(files: &Files, entry: &str) -> Result<Self> {
+        let mut joined = Self { entry: entry.into(), ..Self::default() };
+        joined.add(files, entry)?;
+        Ok(joined)
+    }
+
     /// Appends a module after those that it imports.
     fn add(&mut self, files: &Files, path: &str) -> Result<()> {
         let is_built_in = path.starts_with("node:");
@@ -64,8 +72,9 @@ impl Joined {
             |from: &str| if from.starts_with('.') { resolve(path, from) } else { from.into() };
         let module = rewrite(script(files, path)?, |from| format!("$modules['{}']", target(from)))?;
         ensure!(
-            resolve(path, ".") == resolve(FILE, ".") || !module.text.contains("import.meta"),
-            "{path} uses import.meta, so it must be in the directory of {FILE}"
+            resolve(path, ".") == resolve(&self.entry, ".") || !module.text.contains("import.meta"),
+            "{path} uses import.meta, so it must be in the directory of {}",
+            self.entry
         );
         for from in &module.imports {
             self.add(files, &target(from)).with_context(|| format!("cannot join {path}"))?;
@@ -98,7 +107,7 @@ fn copy(files: &mut Files, path: &str) -> Result<()> {
 }
 
 fn script<'a>(files: &'a Files, path: &str) -> Result<&'a str> {
-    Ok(str::from_utf8(files.get(path).with_context(|| format!("the package has no {path}"))?)?)
+    Ok(str::from_utf8(files.get(path).with_context(|| format!("there is no {path}"))?)?)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@
 //! ```
 
 mod commonjs;
-mod joined;
+pub(super) mod joined;
 
 use std::fs;
 use std::io::{self, Read as _};
