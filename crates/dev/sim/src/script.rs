@@ -47,6 +47,7 @@
 //!  cut P                    breaks its links to other members, but not to the hub, until `link`
 //!  unlink P   link P   kill-hub   start-hub   console NAME [cluster=C]
 //!  dismiss P as=M           a stranger gives a member's name and id, and tells P of its removal
+//!  check-sessions           the hub checks for consoles whose member is cut off
 //!  strangers COUNT          consoles that send forbidden frames
 //!  hold|drop|keep|double|delay [from=M] [to=P] [kind=K,K] [ms=MS]       a rule for frames
 //!  part P Q   clear         drops all frames between two members; removes all rules
@@ -103,6 +104,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "clock-steps-back",
     "compaction",
     "console",
+    "console-cut-off",
     "compared",
     "copied",
     "forced-copy",
@@ -294,6 +296,7 @@ impl Runner {
             "dismiss" => self.dismiss(&mut args)?,
             "kill-hub" => self.cluster.kill_hub(),
             "start-hub" => self.cluster.start_hub(),
+            "check-sessions" => self.cluster.hub_input(relay::Input::CheckSessions),
             "console" => {
                 let cluster = args.take_key("cluster").unwrap_or(NAME).to_string();
                 self.cluster.open_console(&next_arg(&mut args)?, &cluster);

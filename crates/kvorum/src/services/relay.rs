@@ -224,6 +224,9 @@ fn start_saver(mut save: Save, inbox: mpsc::WeakSender<Event>) -> mpsc::Unbounde
     saver
 }
 
+/// The interval of [`Input::CheckSessions`]: ten heartbeats, with the default timing.
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 struct RelayTask {
     relay: Relay,
     queues: BTreeMap<u64, Queue>,
@@ -235,11 +238,17 @@ impl RelayTask {
         let (mut check, mut resume) = (interval(CHECK_INTERVAL), ResumeDetector::new());
         // Do not catch up on ticks missed during a suspend: members need a full interval to answer.
         check.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut session_check = interval(SESSION_CHECK_INTERVAL);
+        session_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let event = tokio::select! {
                 event = events.recv() => event,
                 _ = check.tick() => {
                     self.handle(Input::CheckLiveness);
+                    continue;
+                }
+                _ = session_check.tick() => {
+                    self.handle(Input::CheckSessions);
                     continue;
                 }
             };

@@ -106,6 +106,10 @@ pub enum Input {
     /// check, and has sent none since, is frozen or asleep although its connection is open. The
     /// relay returns a [`Close`](Output::Close) for it.
     CheckLiveness,
+    /// End the sessions of members that are cut off from a leader that other members have, so that
+    /// their consoles open new ones there. The host passes this periodically, at an interval long
+    /// enough for all members to hear of a new leader.
+    CheckSessions,
     /// The machine may have resumed from a memory snapshot.
     Resumed,
     /// The [`SaveBinding`](Output::SaveBinding) of this name is durable.

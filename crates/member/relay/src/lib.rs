@@ -13,6 +13,7 @@
 //!  binding.rs   binds a room's name to one cluster, and admits members
 //!  gate.rs      keeps strangers out of a room, if the host asks for that
 //!  session.rs   forwards the requests of consoles to members, and the answers back
+//!  choice.rs    chooses the member that serves a console
 //! ```
 //!
 //! The *host* is the code that owns the sockets, and numbers them. It closes a connection that does
@@ -26,6 +27,7 @@
 //! `Refused` and closes the connection. Other connections are not affected.
 
 mod binding;
+mod choice;
 mod gate;
 mod io;
 mod member_keys;

@@ -83,6 +83,9 @@ impl Relay {
             Input::Full { conn } => self.set_full(conn, true),
             Input::Writable { conn } => self.set_full(conn, false),
             Input::CheckLiveness => self.check_liveness(),
+            Input::CheckSessions => {
+                self.rooms.values_mut().for_each(|room| room.check_sessions(&mut self.out));
+            }
             Input::Resumed => {
                 if let Some((_, entropy)) = &self.key_pair {
                     self.out.skip_nonces(entropy);

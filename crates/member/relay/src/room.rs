@@ -7,10 +7,11 @@ use api::frame::{Attached, ClientKind, CloseCode, Frame, MemberIdentity, Registe
 use api::identity::ClusterId;
 use api::member_keys::{KeyPair, Roster};
 use api::noise::Entropy;
-use api::report::{MemberReport, Role};
+use api::report::MemberReport;
 
 use crate::ROOM_MEMBERS;
 use crate::binding::{BindingChange, HostedMember};
+use crate::choice::term_of_leader;
 use crate::io::AccessPolicy;
 use crate::member_keys::NamedKey;
 use crate::outputs::{Outputs, Refusal};
@@ -19,9 +20,9 @@ use crate::session::{ConsoleSessions, MemberSessions};
 /// The members and consoles that are connected under one cluster name. A console is a client that
 /// is not a member, such as the page.
 ///
-/// Its methods are in four files: this one handles connections, status reports, and frames between
+/// Its methods are in five files: this one handles connections, status reports, and frames between
 /// members; `binding` admits members; `keys` tells them from strangers; `session` forwards the
-/// requests of consoles to members.
+/// requests of consoles to the members that `choice` selects.
 #[derive(Default)]
 pub(crate) struct Room {
     pub(crate) name: String,
@@ -55,6 +56,8 @@ pub(crate) struct Member {
     pub(crate) identity: MemberIdentity,
     /// The member's latest status report, and its encoded frame for new consoles.
     pub(crate) report: Option<(MemberReport, Bytes)>,
+    /// Whether the member has no vote, according to that report.
+    pub(crate) is_observer: bool,
     pub(crate) sessions: MemberSessions,
     /// Whether the queue of its connection is nearly full. Consoles then cannot send it anything.
     pub(crate) full: bool,
@@ -217,7 +220,14 @@ impl Room {
                 let sessions = MemberSessions::default();
                 let identity = identity.clone();
                 let liveness = Liveness::default();
-                let member = Member { identity, report, sessions, full: false, liveness };
+                let member = Member {
+                    identity,
+                    report,
+                    is_observer: false,
+                    sessions,
+                    full: false,
+                    liveness,
+                };
                 self.members.insert(conn, member);
             }
         }
@@ -335,7 +345,7 @@ impl Room {
         for (conn, member) in &mut self.members {
             match member.liveness {
                 Liveness::Responsive => {}
-                Liveness::AnswerOverdue if has_leader(member) => silent.push(*conn),
+                Liveness::AnswerOverdue if term_of_leader(member).is_some() => silent.push(*conn),
                 _ => member.liveness = Liveness::AnswerOverdue,
             }
         }
@@ -354,7 +364,8 @@ impl Room {
             return Err(Refusal::malformed("a report of another member"));
         }
         if let Some(member) = self.members.get_mut(&conn) {
-            // The relay reads only the role and the leader, so the decoded lists are not kept.
+            member.is_observer = report.observers.contains(&report.name);
+            // The relay reads no more of the decoded lists, so they are not kept.
             let report = MemberReport {
                 peers: Default::default(),
                 observers: Default::default(),
@@ -362,23 +373,15 @@ impl Room {
                 entries: Default::default(),
                 ..report
             };
+            let before = term_of_leader(member);
             member.report = Some((report, bytes.clone()));
+            member.sessions.was_cut_off &= term_of_leader(member) <= before;
             for console in self.consoles.keys() {
                 out.send_encoded(*console, bytes.clone());
             }
         }
         Ok(())
     }
-}
-
-/// Whether a member leads or follows a leader, and therefore often exchanges frames with peers.
-fn has_leader(member: &Member) -> bool {
-    let report = member.report.as_ref().map(|(report, _)| report);
-    report.is_some_and(|report| match report.role {
-        Role::Leader => true,
-        Role::Follower => report.leader.is_some(),
-        _ => false,
-    })
 }
 
 /// Whether a route names this member as the sender.

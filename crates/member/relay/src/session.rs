@@ -9,8 +9,15 @@
 //!  Server{1, ..} ◄──── (7, 1) ⇄ (3, 12) ◄──── Server{12, ..}
 //! ```
 //!
-//! A session stays with its member until either side ends it or disconnects. The relay reads
-//! the bodies of messages only to detect the end of a session.
+//! A session stays with its member until either side ends it or disconnects, or the member is
+//! [cut off](crate::choice). The relay reads only the kind of a message, and forwards it once.
+//!
+//! | a session whose member is cut off | what the relay does                                     |
+//! |-----------------------------------|---------------------------------------------------------|
+//! | no pending call, and no watch     | moves it with its next message; the console sees nothing|
+//! | any other                         | reports it as lost at the second check in a row         |
+//!
+//! The first check is not enough, because members hear of a new leader one after the other.
 //!
 //! A member gets large requests in pieces once it has sent a piece of session 0, which no console
 //! has. It answers each with an empty piece, so relay and console see the progress on a slow line.
@@ -21,7 +28,6 @@ use api::error::Error;
 use api::frame::Frame;
 use api::limits;
 use api::noise::OrderedSession;
-use api::report::Role;
 
 use crate::outputs::Outputs;
 use crate::room::{Member, Room};
@@ -35,17 +41,59 @@ const DEFAULT_CLUSTER: &str = "default";
 /// The first byte of each encoded `ServerMessage::Lost`: field 3.
 const LOST: u8 = 0x1a;
 
+/// The first bytes of `ClientMessage::Request`, `ClientMessage::Cancel` and
+/// `ServerMessage::Response`.
+const REQUEST: u8 = 0x0a;
+const CANCEL: u8 = 0x2a;
+const RESPONSE: u8 = 0x0a;
+
 /// Maps a console's session numbers to the member's connection and session number.
 pub(crate) type ConsoleSessions = BTreeMap<u64, (u64, u64)>;
 
 #[derive(Default)]
 pub(crate) struct MemberSessions {
-    /// Maps the member's session numbers to the console's connection and session number.
-    routes: BTreeMap<u64, (u64, u64)>,
+    /// The sessions, by the member's session numbers.
+    routes: BTreeMap<u64, Session>,
     /// The highest number used. Numbers are never reused.
     last_session: u64,
     /// Whether the member has asked for large requests in pieces.
     joins_pieces: bool,
+    /// Whether the member was cut off at the last check, and has found no new leader since.
+    pub(crate) was_cut_off: bool,
+}
+
+struct Session {
+    /// The console's connection.
+    console: u64,
+    /// The console's number for the session.
+    number: u64,
+    state: State,
+}
+
+/// What the member holds for a session, and would be lost by a move.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// This many calls have no answer yet.
+    Calls(u64),
+    /// The session has had a watch, or a message of an unknown kind.
+    Watches,
+}
+
+impl State {
+    fn after_request(self, body: &[u8]) -> Self {
+        match (self, body.first()) {
+            (Self::Calls(pending), Some(&REQUEST)) => Self::Calls(pending + 1),
+            (_, Some(&CANCEL)) => self,
+            _ => Self::Watches,
+        }
+    }
+
+    fn after_response(self) -> Self {
+        match self {
+            Self::Calls(pending) => Self::Calls(pending.saturating_sub(1)),
+            Self::Watches => self,
+        }
+    }
 }
 
 impl Room {
@@ -58,6 +106,7 @@ impl Room {
         out: &mut Outputs,
     ) {
         let is_end = body == END;
+        self.leave_if_cut_off(console, session, out);
         let Some(routes) = self.consoles.get_mut(&console) else { return };
         let route = match routes.get(&session) {
             Some(route) => *route,
@@ -81,8 +130,11 @@ impl Room {
             let error = if fits { Error::TimeoutConnectionLost } else { Error::RequestTooLarge };
             return out.session_lost(console, session, error);
         }
-        let joins_pieces = self.members.get(&member).is_some_and(|it| it.sessions.joins_pieces);
-        if joins_pieces && body.len() > limits::FRAGMENT_BYTES {
+        let Some(Member { sessions, .. }) = self.members.get_mut(&member) else { return };
+        if let Some(open) = sessions.routes.get_mut(&member_session) {
+            open.state = open.state.after_request(body);
+        }
+        if sessions.joins_pieces && body.len() > limits::FRAGMENT_BYTES {
             let mut pieces = body.chunks(limits::FRAGMENT_BYTES);
             while let Some(body) = pieces.next() {
                 let last = pieces.len() == 0;
@@ -96,6 +148,35 @@ impl Room {
         }
     }
 
+    /// Ends an idle session at a member that is cut off, so that it opens again at another one.
+    fn leave_if_cut_off(&mut self, console: u64, session: u64, out: &mut Outputs) {
+        let route = self.consoles.get(&console).and_then(|routes| routes.get(&session));
+        let Some(&(conn, member_session)) = route else { return };
+        let open = self.members.get(&conn).and_then(|it| it.sessions.routes.get(&member_session));
+        if open.is_some_and(|open| open.state == State::Calls(0)) && self.is_cut_off(conn) {
+            out.send(conn, &Frame::Client { session: member_session, body: END });
+            self.end_session(console, session);
+        }
+    }
+
+    /// Ends the sessions of the members that are cut off, and were so at the last check too.
+    pub(crate) fn check_sessions(&mut self, out: &mut Outputs) {
+        for conn in Vec::from_iter(self.members.keys().copied()) {
+            let has_sessions = !self.members[&conn].sessions.routes.is_empty();
+            let is_cut_off = has_sessions && self.is_cut_off(conn);
+            let Some(member) = self.members.get_mut(&conn) else { continue };
+            let was_cut_off = std::mem::replace(&mut member.sessions.was_cut_off, is_cut_off);
+            if is_cut_off && was_cut_off {
+                let routes = std::mem::take(&mut member.sessions.routes);
+                let cause = format!("member {:?} lost its leader", member.identity.name);
+                for &session in routes.keys() {
+                    out.send(conn, &Frame::Client { session, body: END });
+                }
+                self.lose_sessions(&routes, &cause, out);
+            }
+        }
+    }
+
     fn open_session(&mut self, console: u64, session: u64) -> Result<(u64, u64), Error> {
         let conn = self.choose_member().ok_or_else(|| self.no_member_error())?;
         if self.is_full(conn) {
@@ -104,7 +185,8 @@ impl Room {
         let member = self.members.get_mut(&conn).expect("the chosen member is connected");
         let sessions = &mut member.sessions;
         sessions.last_session += 1;
-        sessions.routes.insert(sessions.last_session, (console, session));
+        let open = Session { console, number: session, state: State::Calls(0) };
+        sessions.routes.insert(sessions.last_session, open);
         let route = (conn, sessions.last_session);
         if let Some(routes) = self.consoles.get_mut(&console) {
             routes.insert(session, route);
@@ -114,15 +196,6 @@ impl Room {
 
     fn is_full(&self, member: u64) -> bool {
         self.members.get(&member).is_some_and(|member| member.full)
-    }
-
-    /// Chooses the member for a new session by [`preference`], then by oldest connection. Members
-    /// with a full queue rank last, and strangers are never chosen.
-    fn choose_member(&self) -> Option<u64> {
-        let rank = |conn: u64, member: &Member| (member.full, preference(member), conn);
-        let trusted = self.members.iter().filter(|(conn, _)| self.is_trusted(**conn));
-        let best = trusted.min_by_key(|(conn, member)| rank(**conn, member));
-        best.map(|(conn, _)| *conn)
     }
 
     fn no_member_error(&self) -> Error {
@@ -158,8 +231,12 @@ impl Room {
         body: &[u8],
         out: &mut Outputs,
     ) {
-        let Some(member) = self.members.get(&conn) else { return };
-        let Some(&(console, session)) = member.sessions.routes.get(&member_session) else { return };
+        let Some(member) = self.members.get_mut(&conn) else { return };
+        let Some(open) = member.sessions.routes.get_mut(&member_session) else { return };
+        if body.first() == Some(&RESPONSE) {
+            open.state = open.state.after_response();
+        }
+        let (console, session) = (open.console, open.number);
         out.send(console, &Frame::Server { session, body });
         if body.first() == Some(&LOST) {
             self.end_session(console, session);
@@ -176,22 +253,26 @@ impl Room {
     ) {
         let Some(member) = self.members.get_mut(&conn) else { return };
         member.sessions.joins_pieces |= member_session == 0;
-        let Some(&(console, session)) = member.sessions.routes.get(&member_session) else { return };
-        out.send(console, &Frame::Piece { session, last, body });
+        let Some(open) = member.sessions.routes.get_mut(&member_session) else { return };
+        if last {
+            open.state = open.state.after_response();
+        }
+        out.send(open.console, &Frame::Piece { session: open.number, last, body });
     }
 
     /// Fails the sessions of a member that has disconnected.
     pub(crate) fn fail_sessions(&mut self, member: &Member, out: &mut Outputs) {
-        for (console, session) in member.sessions.routes.values() {
-            if let Some(routes) = self.consoles.get_mut(console) {
-                routes.remove(session);
+        let cause = format!("member {:?} disconnected", member.identity.name);
+        self.lose_sessions(&member.sessions.routes, &cause, out);
+    }
+
+    fn lose_sessions(&mut self, sessions: &BTreeMap<u64, Session>, cause: &str, out: &mut Outputs) {
+        for &Session { console, number, .. } in sessions.values() {
+            if let Some(routes) = self.consoles.get_mut(&console) {
+                routes.remove(&number);
             }
-            let name = &member.identity.name;
-            let text = format!(
-                "member {name:?} disconnected before it answered; a write may or may not have \
-                 happened"
-            );
-            out.session_lost(*console, *session, Error::Unavailable(text));
+            let text = format!("{cause} before it answered; a write may or may not have happened");
+            out.session_lost(console, number, Error::Unavailable(text));
         }
     }
 
@@ -207,26 +288,10 @@ impl Room {
     }
 }
 
-/// Ranks a member for new sessions by its last reported role; lower is better.
-fn preference(member: &Member) -> u8 {
-    let formed = member.identity.formed.is_some();
-    match member.report.as_ref().map(|(report, _)| report) {
-        Some(report) => match report.role {
-            Role::Refused(_) | Role::Halted(_) => 4,
-            _ if !formed => 3,
-            Role::Leader => 0,
-            Role::Follower if report.leader.is_some() => 1,
-            _ => 2,
-        },
-        None if formed => 2,
-        None => 3,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use api::Message;
-    use api::session::{ClientMessage, End, ServerMessage};
+    use api::session::{Cancel, ClientMessage, End, ServerMessage};
 
     use super::*;
 
@@ -234,5 +299,7 @@ mod tests {
     fn end_messages_have_a_fixed_encoding() {
         assert_eq!(ClientMessage::End(End {}).encode_to_vec(), END);
         assert_eq!(ServerMessage::Lost(Error::NoLeader).encode_to_vec().first(), Some(&LOST));
+        let cancel = ClientMessage::Cancel(Cancel { id: 1 });
+        assert_eq!(cancel.encode_to_vec().first(), Some(&CANCEL));
     }
 }

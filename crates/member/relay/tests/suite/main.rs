@@ -2,6 +2,7 @@
 
 mod isolation;
 mod limits;
+mod majority;
 mod member_keys;
 mod runner;
 mod scripts;
