@@ -13,23 +13,22 @@ const FILE: &str = "build.json";
 /// The timeout of [`is_server_down`].
 const TIMEOUT_MS: u32 = 2000;
 
-/// Determines the kind of server. In `build.json`, a Kvorum server sets `members` to false, and a
-/// public hub sets `public`. Any other hub sends a `Content-Security-Policy` that allows
-/// WebSockets. Without such a policy, the server is a static web host. If the file cannot be read,
-/// the server is assumed to be a hub that has just stopped.
+/// Determines the kind of server. In `build.json`, a Kvorum server sets `members` to false, a hub
+/// sets `hub`, and a public hub also `public`. Any other server is a static web host. If the file
+/// cannot be read, the server is assumed to be a hub that has just stopped.
 pub(crate) async fn source() -> Source {
-    let Ok((file, policy)) = read().await else { return Source::Hub };
+    let Ok(file) = read().await else { return Source::Hub };
     match js::get(&file, "members").as_bool() {
         Some(false) => Source::Server,
         _ if js::get(&file, "public").is_truthy() => Source::UntrustedHub,
-        _ if policy.contains("ws://") => Source::Hub,
+        _ if js::get(&file, "hub").is_truthy() => Source::Hub,
         _ => Source::Static,
     }
 }
 
 /// The members that the page's host runs in Durable Objects. `*` stands for all.
 pub(crate) async fn edge_members() -> Vec<String> {
-    let names = read().await.ok().and_then(|(file, _)| js::get_string(&file, "edge"));
+    let names = read().await.ok().and_then(|file| js::get_string(&file, "edge"));
     names.iter().flat_map(|names| names.split(',')).map(|name| name.trim().into()).collect()
 }
 
@@ -44,10 +43,8 @@ pub(crate) async fn is_server_down() -> bool {
     }
 }
 
-/// Reads the file, and the `Content-Security-Policy` that came with it.
-async fn read() -> Result<(JsValue, String), JsValue> {
+async fn read() -> Result<JsValue, JsValue> {
     let response: Response = JsFuture::from(window().fetch_with_str(FILE)).await?.dyn_into()?;
-    let policy = response.headers().get("Content-Security-Policy")?.unwrap_or_default();
     let file: Promise = response.json()?;
-    Ok((JsFuture::from(file).await?, policy))
+    JsFuture::from(file).await
 }

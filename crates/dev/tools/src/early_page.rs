@@ -99,7 +99,6 @@ impl EarlyPage {
             _ => "text/plain; charset=utf-8",
         };
         let missing = if self.whole.get().is_some() { NO_HUB } else { NO_MODULES };
-        // The page recognises a hub by the `ws://` in its policy.
         let head = format!(
             "HTTP/1.1 {status}\r\nContent-Type: {media_type}\r\nContent-Length: {}\r\n\
              Content-Security-Policy: connect-src 'self' ws://{address}; frame-ancestors 'self'\r\n\
@@ -112,6 +111,9 @@ impl EarlyPage {
     fn file(&self, name: &str, query: &str) -> Option<Vec<u8>> {
         let is_lab = query.split('&').any(|pair| pair.split('=').next() == Some("lab"));
         let file = self.whole.get().or((!is_lab).then_some(&self.first))?.get(name)?;
+        if name == "build.json" {
+            return Some(String::from_utf8_lossy(file).replacen('{', "{\"hub\":true,", 1).into());
+        }
         if name != "index.html" {
             return Some(file.clone());
         }

@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, X_CONTENT_TYPE_OPTIONS,
 };
+use http::uri::Authority;
 use http::{HeaderName, HeaderValue, StatusCode};
 use serde::Deserialize;
 use serde_json::Value;
@@ -123,7 +124,9 @@ async fn add_security_headers(
 ) -> Response {
     // In some browsers 'self' does not include WebSockets to the same host. So name the host, which
     // `origin::check` has already validated.
-    let policy = match request.headers().get(HOST).and_then(|host| host.to_str().ok()) {
+    let header = request.headers().get(HOST).and_then(|host| host.to_str().ok());
+    // HTTP/2 has the host in the URI.
+    let policy = match header.or(request.uri().authority().map(Authority::as_str)) {
         Some(host) => {
             format!("{POLICY} ws://{host} wss://{host}; frame-ancestors {frame_ancestors}")
         }

@@ -6,9 +6,10 @@
 //!   recognises by `Origin` or `Sec-Fetch-Site`. Other clients may use any name, because they may
 //!   reach the server through a Kubernetes Service, a mapped port or a load balancer. As in etcd,
 //!   `--host-whitelist` restricts the names. A hub takes other names only in gRPC calls.
-//! * **Origin** must be that host, or the answer is 403. Browsers send it with all requests that
-//!   could do harm, including those for WebSockets. `--cors` names other sites whose pages may use
-//!   the API.
+//!   It takes its own IP addresses with any port, because a proxy or a tunnel may map the port.
+//! * **Origin** must be that host or the advertised address, or the answer is 403. Browsers send it
+//!   with all requests that could do harm, including those for WebSockets. `--cors` names other
+//!   sites whose pages may use the API.
 //! * A browser stores the members' data separately for each address. So if the page is requested by
 //!   another name of loopback, the answer is a redirect (307) to the canonical address.
 
@@ -81,7 +82,7 @@ pub(crate) struct Addresses {
 /// The host names that requests may use, besides those in the URLs of this process.
 #[derive(Clone, Debug)]
 enum Hosts {
-    /// No other names. A hub uses this.
+    /// No other names, but other ports of its IP addresses. A hub uses this.
     Own,
     /// A server without a whitelist: any name for non-browser clients, any IP address for browsers.
     Any,
@@ -172,13 +173,18 @@ impl Addresses {
         })
     }
 
-    /// Whether a server accepts a host that is in none of its URLs.
+    /// Whether this process accepts a host that is in none of its URLs.
     fn is_allowed_alias(&self, host: &Authority) -> bool {
         let name = bare_host(host);
+        // An IP address is not subject to DNS rebinding. Any port is fine: it may be mapped.
+        let is_address = is_loopback_name(&name) || name.parse::<IpAddr>().is_ok();
         match &self.hosts {
-            Hosts::Own => false,
-            // An IP address is not subject to DNS rebinding. Any port is fine: it may be mapped.
-            Hosts::Any => is_loopback_name(&name) || name.parse::<IpAddr>().is_ok(),
+            Hosts::Own => {
+                let has_other_port = self.urls_matching(host).next().is_none();
+                let is_own = self.urls.iter().any(|url| matches_host(url, &name));
+                is_address && is_own && has_other_port && !host.as_str().contains('@')
+            }
+            Hosts::Any => is_address,
             Hosts::Listed(hosts) => hosts.contains(&name),
         }
     }
@@ -208,7 +214,10 @@ impl Addresses {
             Verdict::Redirect(to) => Redirect::temporary(&to).into_response(),
             Verdict::WrongHost(host) => {
                 let hint = match self.hosts {
-                    Hosts::Own => "",
+                    Hosts::Own => {
+                        ". If a proxy has that address, start the hub with --advertise-client-urls \
+                         URL"
+                    }
                     _ => {
                         ". If this server also has that name, start it with --host-whitelist NAMES"
                     }
@@ -251,6 +260,10 @@ impl Addresses {
             Ok(host) => return Verdict::WrongHost(host.to_string()),
             Err(host) => return Verdict::WrongHost(host),
         };
+        let page = self.page();
+        let page_is_loopback = page.parse().is_ok_and(|page: http::Uri| {
+            page.authority().is_some_and(|authority| is_loopback(&bare_host(authority)))
+        });
         for origin in headers.get_all(ORIGIN) {
             let is_from = |scheme: &str| {
                 let expected = format!("{scheme}://{host}");
@@ -258,20 +271,19 @@ impl Addresses {
             };
             let is_ours = self.urls_matching(&host).any(|url| is_from(url.scheme()))
                 // A reverse proxy under this alias may have terminated TLS.
-                || self.is_allowed_alias(&host) && ["http", "https"].into_iter().any(is_from);
+                || self.is_allowed_alias(&host) && ["http", "https"].into_iter().any(is_from)
+                // A reverse proxy may have replaced the host. On another machine, an address of
+                // loopback is another site.
+                || !page_is_loopback && origin == page.trim_end_matches('/');
             if !is_ours && !self.is_cors_allowed(uri.path(), origin) {
                 let origin = String::from_utf8_lossy(origin.as_bytes()).into_owned();
                 return Verdict::WrongOrigin(origin);
             }
         }
-        let page = self.page();
         let (scheme, requested_host) = (self.urls[0].scheme(), host.as_str().to_ascii_lowercase());
         let is_not_canonical = page != format!("{scheme}://{requested_host}/")
             // Do not redirect behind a mapped port: the canonical address may be unreachable there.
             && self.urls_matching(&host).next().is_some();
-        let page_is_loopback = page.parse().is_ok_and(|page: http::Uri| {
-            page.authority().is_some_and(|authority| is_loopback(&bare_host(authority)))
-        });
         if is_not_canonical
             && page_is_loopback
             && is_loopback(&bare_host(&host))
@@ -494,8 +506,7 @@ mod tests {
         }
         let foreign = [
             "evil.example:2379",
-            "127.0.0.1",
-            "127.0.0.1:2380",
+            "evil.example:2380",
             "127.0.0.1.evil.example:2379",
             "localhost.evil.example:2379",
             "notlocalhost:2379",
@@ -532,6 +543,31 @@ mod tests {
         assert_eq!(hub.page(), "https://hub.example/");
         let foreign = [("host", "hub.example"), ("origin", "http://hub.example")];
         assert!(matches!(verdict_for(&hub, "/relay", &foreign), Verdict::WrongOrigin(_)));
+    }
+
+    #[test]
+    fn a_proxy_may_replace_the_host() {
+        let hub = addresses(&["https://hub.example:443", "http://127.0.0.1:2379"]);
+        let from =
+            |origin| verdict_for(&hub, "/relay", &[("host", "127.0.0.1:2379"), ("origin", origin)]);
+        assert_eq!(from("https://hub.example"), Verdict::Serve);
+        for other in ["http://hub.example", "https://hub.example:8443", "https://evil.example"] {
+            assert_eq!(from(other), Verdict::WrongOrigin(other.into()));
+        }
+        let any = addresses(&["http://0.0.0.0:2379"]);
+        let headers = [("host", "10.0.0.1:2379"), ("origin", "http://127.0.0.1:2379")];
+        assert!(matches!(verdict_for(&any, "/relay", &headers), Verdict::WrongOrigin(_)));
+    }
+
+    #[test]
+    fn a_hub_is_reached_through_a_mapped_port() {
+        let hub = addresses(&["http://127.0.0.1:2379"]);
+        let mapped = ("host", "127.0.0.1:8000");
+        assert_eq!(verdict_for(&hub, "/", &[mapped, ("accept", "text/html")]), Verdict::Serve);
+        let from = |origin| verdict_for(&hub, "/relay", &[mapped, ("origin", origin)]);
+        assert_eq!(from("http://127.0.0.1:8000"), Verdict::Serve);
+        assert!(matches!(from("http://127.0.0.1:8080"), Verdict::WrongOrigin(_)));
+        assert!(!accepts_host(&hub, "192.168.0.7:8000"));
     }
 
     #[test]

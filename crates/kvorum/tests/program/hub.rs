@@ -34,7 +34,7 @@ async fn the_page_has_security_headers_and_is_revalidated() {
     assert!(wasm.contains("content-type: application/wasm"), "{wasm}");
     assert!(wasm.contains("content-encoding: gzip"), "{wasm}");
     let build = hub.get("/build.json", &[]).await;
-    assert!(build.ends_with("{\"build\":\"b1\"}"), "{build}");
+    assert!(build.contains("\"build\":\"b1\"") && build.contains("\"hub\":true"), "{build}");
     assert_eq!(status(&hub.get("/nothing", &[]).await), "404");
     assert_eq!(status(&hub.get("/../data/lock", &[]).await), "404");
     assert_eq!(status(&hub.get("/%2e%2e/data/lock", &[]).await), "404");
@@ -68,7 +68,7 @@ async fn foreign_hosts_and_origins_are_refused() {
         (ours.clone(), Some(format!("http://evil.example:{port}")), Some(403)),
         (ours.clone(), Some("null".into()), Some(403)),
         (foreign.clone(), Some(format!("http://{foreign}")), Some(421)),
-        (format!("127.0.0.1:{}", port ^ 1), None, Some(421)),
+        (format!("127.0.0.1:{}", port ^ 1), None, None),
     ];
     for (host, origin, refused) in table {
         let mut headers = vec![("host", host.clone())];

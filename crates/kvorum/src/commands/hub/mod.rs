@@ -56,7 +56,7 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let page = addresses.page();
     let names = bindings.names().clone();
     let public = args.public;
-    let file = site::build_file(&build, &json!({ "public": public }));
+    let file = site::build_file(&build, &json!({ "hub": true, "public": public }));
     let entropy = Some(crate::server::entropy());
     let config = Config { build, page: page.clone(), bindings: names, public, only: None, entropy };
     let save = Box::new(move |name: &str, cluster| bindings.save(name, cluster));
@@ -69,14 +69,16 @@ pub(crate) async fn run(args: HubArgs, ready: impl FnOnce(&str)) -> Result<()> {
     let services = Services::new(Backend::Relay(Consoles::new(relay, stop.clone())), &page);
     let kv = (!public).then(|| services.kv(addresses.clone()));
     let pages = site::router(&site, &args.frame_ancestors);
-    let router = Router::new().route("/relay", any(accept_socket).with_state(route));
+    let router = Router::new()
+        .route("/relay", any(accept_socket).with_state(route))
+        .route("/build.json", get(async || file));
     let router = match public {
         false => router
             .merge(services.router(health_reporter().1))
             .fallback_service(pages.layer(middleware::from_fn(services::unknown))),
-        true => router
-            .route("/build.json", get(async || file))
-            .fallback_service(pages.layer(middleware::from_fn(services::unsupported_by_hub))),
+        true => {
+            router.fallback_service(pages.layer(middleware::from_fn(services::unsupported_by_hub)))
+        }
     };
     let router = router.layer(middleware::from_fn_with_state(addresses, origin::check));
     let transport =
