@@ -25,7 +25,7 @@ scene('whoever opens the link of an invitation is a member', async (stage) => {
   await tab.member(name, { role: 'follower', place: /elsewhere/ }, HEALTHY_MS);
   await guest.member(name, { role: 'follower', place: /in this tab/ });
   await guest.member('1', { place: /elsewhere/ });
-  await guest.says('[data-field=welcome]', /^Ann \+ Bo invites you to the cluster “default” at 127/);
+  await guest.says('[data-field=welcome]', /^Ann & Bo invites you to the cluster “default” at 127/);
   await guest.put('from', 'far away');
   await tab.row('from', 'far away');
   const members = await ctl(hub, 'member', 'list');

@@ -28,15 +28,15 @@ scene('a tab joins through a slow line, and shows how far it is', async (stage) 
   await practice.leader();
   await practice.close();
   line.bytesPerSecond = 200_000;
+  const before = line.down.bytes;
   const guest = await phone.open(`/${search}${hash}&member=phone`);
   await guest.member('phone', { note: /^Catching up: .* of [23]\.\d Mi?B\.$/ }, SLOW_MS);
-  const before = line.down.bytes;
   await ctl(hub, 'put', 'a', 'meanwhile');
   await guest.member('phone', { role: 'follower', note: /^(?!Catching)/ }, SLOW_MS);
   await guest.row('a', 'meanwhile', SLOW_MS);
   const bytes = line.down.bytes - before;
-  // The member downloads the values once, and the page once more for its rows.
-  assert.ok(bytes > 1_000_000 && bytes < 7_500_000, `${bytes} bytes`);
+  // The member downloads the values, and the page reads its rows from that member.
+  assert.ok(bytes > 3_000_000 && bytes < 4_000_000, `${bytes} bytes`);
 });
 
 scene('the web UI writes and reads a large value through a slow line', async (stage) => {

@@ -6,9 +6,10 @@ use wasm_bindgen_futures::spawn_local;
 use crate::cluster::rules::name;
 use crate::cluster::view::guest::with_member;
 use crate::page::rules::address::Address;
-use crate::page::rules::plan;
+use crate::page::rules::guest::stored_member;
 use crate::page::rules::section::Section;
 use crate::page::rules::source::Source;
+use crate::page::state::guest::{ANEW, last_member};
 use crate::page::view::app::App;
 use crate::{browser, page};
 
@@ -46,6 +47,7 @@ pub fn start() {
             Ok(address) => Ok(complete_address(address, source).await),
             error => error,
         };
+        reload_for_invitations(address.as_ref().ok().and_then(|address| address.join.clone()));
         page::view::terminal::keep_practice_files_apart();
         remove_loading();
         mount_to_body(move || view! { <App address source/> });
@@ -59,13 +61,13 @@ async fn runs_member(address: &Address) -> bool {
         return true;
     }
     let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
-    let joined = plan::joined(&address.initial, &directories);
-    joined.is_some_and(|name| address.member.as_ref().is_none_or(|member| *member == name))
+    let mut joined = directories.keys().filter(|name| address.joins(name));
+    joined.any(|name| address.member.as_ref().is_none_or(|member| member == name))
 }
 
-/// Fills in the member and cluster names that the URL lacks. An invited member reuses the name with
-/// which this browser has joined before, or gets a new one, unless its user is to be asked. On a
-/// public hub, an unnamed cluster gets a random name.
+/// Fills in the member and cluster names that the URL lacks. An invitation is tried with the
+/// member that this browser has stored. A new member gets a name, unless its user is to be asked.
+/// On a public hub, an unnamed cluster gets a random name.
 async fn complete_address(mut address: Address, source: Source) -> Address {
     if source == Source::UntrustedHub && browser::visit::parameter("cluster").is_none() {
         let random_name = || format!("c-{:.16}", browser::time::secret());
@@ -76,11 +78,25 @@ async fn complete_address(mut address: Address, source: Source) -> Address {
         let directories = browser::storage::list(&address.cluster).await.unwrap_or_default();
         let asks = browser::visit::parameter("ask").is_some();
         let nameless = || (!asks).then(|| name::of_guest("", &browser::time::secret()));
-        if let Some(name) = plan::joined(&address.initial, &directories).or_else(nameless) {
+        let stored = stored_member(last_member(&address.cluster), &address.initial, &directories);
+        let stored = stored.filter(|_| browser::visit::parameter(ANEW).is_none());
+        address.is_member_stored = stored.is_some();
+        if let Some(name) = stored.or_else(nameless) {
             address = with_member(address, name);
         }
     }
     address
+}
+
+/// Follows an invitation other than the `current` one that is opened in this tab. A browser loads
+/// no page for a link that differs only in its fragment.
+fn reload_for_invitations(current: Option<String>) {
+    drop(window_event_listener_untyped("hashchange", move |_| {
+        if browser::visit::address().is_ok_and(|new| new.join.is_some() && new.join != current) {
+            // Reloading fails only if the page is being closed.
+            let _ = window().location().reload();
+        }
+    }));
 }
 
 /// Removes the notice that the page is loading.

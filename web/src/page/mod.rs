@@ -19,6 +19,7 @@ pub mod rules {
     pub mod alarm;
     pub mod backoff;
     pub mod clock;
+    pub mod guest;
     pub mod lifecycle;
     pub mod notice;
     pub mod outcome;
@@ -35,6 +36,7 @@ pub mod rules {
 pub(crate) mod state {
     pub(crate) mod alarms;
     pub(crate) mod connection;
+    pub(crate) mod guest;
     pub(crate) mod hosting;
     pub(crate) mod hub;
     pub(crate) mod locks;

@@ -1,5 +1,6 @@
 //! Derives a member's card: the box on the page with the member's state and buttons.
 
+use api::ErrorKind;
 use api::identity::ClusterId;
 use api::report::{Download, MemberReport, Role};
 
@@ -28,6 +29,10 @@ pub struct Facts {
     pub is_storage_denied: bool,
     /// Whether this page may run members at all.
     pub may_host: bool,
+    /// Whether the page has lost its hub, and so cannot tell which members run elsewhere.
+    pub is_hub_lost: bool,
+    /// Whether the member is this page's own guest.
+    pub is_own_guest: bool,
 }
 
 /// The state of a member, as its card shows it.
@@ -70,6 +75,8 @@ pub enum Location {
     SomeServer,
     /// The member does not run.
     Nowhere,
+    /// Outside of this browser, if it runs. The page has no connection by which to tell.
+    Unknown,
 }
 
 impl Location {
@@ -83,6 +90,7 @@ impl Location {
             Self::OtherServer => "on another server",
             Self::SomeServer => "on a server",
             Self::Nowhere => "runs nowhere",
+            Self::Unknown => "out of reach",
         }
     }
 }
@@ -177,6 +185,7 @@ pub(crate) fn state_text(state: State, text: &str, note: Option<String>) -> Stat
 /// Creates the card of a member.
 pub fn card(facts: &Facts) -> Card {
     let (state, text, note) = match &facts.lifecycle {
+        Some(lifecycle) if facts.is_own_guest => own_guest_state(lifecycle, facts.report.as_ref()),
         Some(lifecycle) => hosted_state(lifecycle, facts.report.as_ref()),
         None => unhosted_state(facts),
     };
@@ -211,6 +220,17 @@ pub fn without_vote(card: Card, is_guest: bool) -> Card {
             Card { state: State::Left, text: "left".into(), note: None, ..card }
         }
         _ => card,
+    }
+}
+
+/// The state of this page's guest, without the notes that are meant for operators.
+fn own_guest_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
+    match (&lifecycle.phase, report.map(|report| &report.role)) {
+        (Phase::Halted(why), _) if ErrorKind::of(why) == Some(ErrorKind::MemberRemoved) => {
+            state_text(State::Stopped, "removed", None)
+        }
+        (Phase::Running, Some(Role::Waiting { .. })) => state_text(State::Waiting, "joining", None),
+        _ => hosted_state(lifecycle, report),
     }
 }
 
@@ -293,9 +313,14 @@ fn unhosted_state(facts: &Facts) -> StateText {
         };
     }
     match facts.binding {
+        _ if is_out_of_reach(facts) => state_text(State::Away, "unknown", None),
         Binding::Bound(_) if !facts.belongs_here => without_local_data(facts.is_storage_denied),
         _ => state_text(State::Stopped, "not running", None),
     }
+}
+
+fn is_out_of_reach(facts: &Facts) -> bool {
+    facts.is_hub_lost && matches!(facts.binding, Binding::Bound(_)) && !facts.belongs_here
 }
 
 fn without_local_data(is_storage_denied: bool) -> StateText {
@@ -312,12 +337,14 @@ fn location(facts: &Facts) -> Location {
         Location::OtherTab
     } else if facts.is_connected || facts.linked_as.is_some() {
         Location::OtherBrowser
+    } else if is_out_of_reach(facts) {
+        Location::Unknown
     } else {
         Location::Nowhere
     }
 }
 
-fn as_sentence(reason: &str) -> String {
+pub(crate) fn as_sentence(reason: &str) -> String {
     let text = text::sentence(reason);
     if text.ends_with(['.', '!', '?']) { text } else { text + "." }
 }
@@ -439,6 +466,13 @@ mod tests {
         let card = card(&Facts { belongs_here: false, ..facts() });
         assert_eq!(attributes(&card), ("stopped", Some("away")));
         assert!(!card.can_run_here && !card.can_move_to_own_tab);
+    }
+
+    #[test]
+    fn without_a_hub_the_state_of_remote_members_is_unknown() {
+        let card = card(&Facts { belongs_here: false, is_hub_lost: true, ..facts() });
+        assert_eq!((&*card.text, card.location), ("unknown", Location::Unknown));
+        assert!(!card.can_remove && !card.can_run_here);
     }
 
     #[test]

@@ -29,8 +29,9 @@ pub fn member(
         (Location::OtherBrowser, Some(Tab::Other)) => Some(Tab::Other),
         _ => None,
     };
-    let is_server = matches!(card.location, Location::OtherServer | Location::SomeServer);
-    if report.is_none() && (card.state.runs() || is_server) {
+    let may_run =
+        matches!(card.location, Location::OtherServer | Location::SomeServer | Location::Unknown);
+    if report.is_none() && (card.state.runs() || may_run) {
         let process_state =
             if card.state.runs() { ProcessState::Reachable } else { ProcessState::Unreachable };
         // The last known log is kept, for the case that the member turns out to have crashed.

@@ -40,10 +40,19 @@ pub fn label(name: &str, all: &[String]) -> String {
     own.replace('_', " ") + suffix
 }
 
+/// Whether a name has the form that [`of_guest`] gives.
+pub fn is_of_guest(name: &str) -> bool {
+    without_suffix(name).is_some()
+}
+
 fn person(name: &str) -> Option<&str> {
+    without_suffix(name).filter(|person| *person != NAMELESS)
+}
+
+fn without_suffix(name: &str) -> Option<&str> {
     let (person, suffix) = name.rsplit_once('-')?;
     let is_suffix = suffix.len() == SUFFIX_CHARS && suffix.bytes().all(|b| b.is_ascii_hexdigit());
-    (is_suffix && !person.is_empty() && person != NAMELESS).then_some(person)
+    (is_suffix && !person.is_empty()).then_some(person)
 }
 
 /// The few characters that stand for a label within a member of the drawing: the number or letter

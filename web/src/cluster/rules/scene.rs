@@ -236,6 +236,9 @@ impl Scene {
         let count = format!("{up} of {all} voters {} up", if up == 1 { "is" } else { "are" });
         match up.checked_sub(all / 2 + 1) {
             _ if up == all && cut == 0 => Condition::Whole,
+            None if voters().all(|member| member.process_state == ProcessState::Unreachable) => {
+                Condition::Unavailable("No voter is in reach of this page.".into())
+            }
             None => Condition::Unavailable(format!("{count}: nothing can be written.")),
             _ if cut == 1 => Condition::Degraded(format!("{count}, and a link is cut.")),
             _ if cut > 1 => Condition::Degraded(format!("{count}, and {cut} links are cut.")),

@@ -141,6 +141,8 @@ impl Roster {
             belongs_here: self.belongs_here(name),
             is_storage_denied: self.hosting.is_storage_denied.get(),
             may_host: self.hosting.cannot_host.with(Option::is_none),
+            is_hub_lost: matches!(self.relay.link.get(), Link::Opening | Link::Down),
+            is_own_guest: self.is_own_guest(name),
         })
     }
 
@@ -245,7 +247,15 @@ impl Roster {
 
     /// Whether a member was invited, and may leave at any time.
     pub(crate) fn is_guest(self, name: &str) -> bool {
+        let is_listed = || self.listed.read().iter().any(|listed| listed == name);
         self.ranks.read().guests.iter().any(|guest| guest == name)
+            || self.is_own_guest(name) && !is_listed()
+    }
+
+    /// Whether this page runs a member as a guest, which the cluster may not have admitted.
+    fn is_own_guest(self, member: &str) -> bool {
+        self.address.read_value().is_guest(member)
+            && self.hosting.lifecycles.read().contains_key(member)
     }
 
     /// Whether this page's user has come by an invitation, and does not run the cluster.

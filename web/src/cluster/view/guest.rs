@@ -1,20 +1,22 @@
-//! What an invited user sees first: the question for a name, and whether joining has worked.
+//! What an invited user sees first: the question for a name, and the state of its member.
 
 use leptos::prelude::*;
 
 use crate::browser::{time, visit};
-use crate::cluster::rules::card::State;
 use crate::cluster::rules::name;
 use crate::keys::rules::link;
 use crate::page::rules::address::Address;
+use crate::page::rules::guest::{Life, WayOn};
+use crate::page::state::guest::ANEW;
 use crate::page::view::context::page;
 use crate::page::view::header::Logo;
-use crate::reactive::memo;
+use crate::reactive::Show;
 use crate::shared::view::focus;
 
 /// Names the member of this page, also in the page's URL.
 pub(crate) fn with_member(address: Address, name: String) -> Address {
     visit::set_parameter("member", Some(&link::escaped(name.as_bytes())));
+    visit::set_parameter(ANEW, None);
     Address { member: Some(name), ..address }
 }
 
@@ -43,24 +45,46 @@ pub(crate) fn NameForm(address: RwSignal<Address>) -> impl IntoView {
     }
 }
 
-/// Greets an invited user. It says that the user has joined only once that is so.
+/// Tells a guest the state of its member, and offers the way on.
 #[component]
 pub(crate) fn Welcome() -> impl IntoView {
     let (page, address) = (page(), page().address());
-    let (welcome, member) = address.welcome(&visit::base_url()).zip(address.member)?;
-    let card = memo(move || page.roster.card(&member));
-    let is_refused = move || card.read().state == State::Refused;
-    let text = move || match card.read().state {
-        State::Refused => format!(" You could not join. {}", card.get().note.unwrap_or_default()),
-        State::Waiting => " Your browser is joining it.".into(),
-        state if state.runs() => " Your browser runs a member of it: you read and write the same \
-                                  keys as everybody there, and may leave at any time."
-            .into(),
-        _ => " Your member does not run now.".into(),
+    let member = page.own_guest().filter(|_| page.source.runs_members())?;
+    let (life, has_invitation) = (page.follow_guest(member.clone()), address.join.is_some());
+    // A page whose URL names no member is that of a guest only while it runs nothing else.
+    let is_named = address.member.is_some();
+    let is_shown = move || is_named || life.read().has_ended() && page.roster.is_page_of_guest();
+    let way_on = move || life.read().way_on(has_invitation);
+    let label = move || match way_on() {
+        WayOn::MoveHere => Some("Move it here"),
+        WayOn::Restart => Some("Start it again"),
+        WayOn::JoinAgain => Some("Join again"),
+        WayOn::Wait | WayOn::Claim | WayOn::NewLink => None,
+    };
+    let (member, greeting) = (StoredValue::new(member), address.welcome(&visit::base_url()));
+    let press = move |_| match untrack(way_on) {
+        WayOn::MoveHere => page.move_here(member.get_value()),
+        WayOn::Restart => page.restart(&member.get_value()),
+        WayOn::JoinAgain => page.join_as(None),
+        WayOn::Wait | WayOn::Claim | WayOn::NewLink => {}
+    };
+    let class = move || match life.get() {
+        Life::Member => "welcome in",
+        Life::Offline => "welcome offline",
+        life if life.has_ended() => "welcome notice ended",
+        _ if label().is_some() => "welcome notice",
+        _ => "welcome",
     };
     Some(view! {
-        <div class="welcome" class:notice=is_refused role="status" data-field="welcome">
-            <p><strong>{welcome}</strong> {text}</p>
-        </div>
+        <Show when=is_shown>
+            <div class=class role="status" data-field="welcome">
+                <p>
+                    <strong>{greeting.clone()}</strong> " "
+                    {move || life.read().sentence(has_invitation)}
+                </p>
+                <button type="button" class="primary" hidden=move || label().is_none()
+                    on:click=press>{label}</button>
+            </div>
+        </Show>
     })
 }

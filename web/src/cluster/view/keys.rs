@@ -39,10 +39,17 @@ pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
     let (page, connection) = (page(), connection().drawn_as("you"));
     // The guests of a class would otherwise all write the same key.
     let guest = page.address().member.filter(|name| page.address().joins(name));
-    let first_key = guest.map_or("key1".into(), |name| untrack(|| page.roster.label(&name)));
+    let first_key = memo(move || guest.as_ref().map_or("key1".into(), |it| page.roster.label(it)));
     let [key, value, member, consistency, outcome, earlier] =
-        [&*first_key, "value1", "", "linearizable", "", ""]
+        [&*first_key.get_untracked(), "value1", "", "linearizable", "", ""]
             .map(|text| RwSignal::new(text.to_owned()));
+    // A guest's label gets a suffix once a namesake is known.
+    let mut suggested = key.get_untracked();
+    effect(move || {
+        if std::mem::replace(&mut suggested, first_key.get()) == key.get_untracked() {
+            key.set(suggested.clone());
+        }
+    });
     let (has_failed, last_number) = (RwSignal::new(false), StoredValue::new(0_u64));
     let (queue, written) = (StoredValue::new(Vec::new()), StoredValue::new(Vec::new()));
     let send = move |request: Request| {
@@ -170,7 +177,9 @@ async fn ask_before_replacing(
         Request::DeleteRange(delete) => (delete.key.clone(), "Delete"),
         _ => return Ok(()),
     };
-    let read = RangeRequest { key, ..<_>::default() }.into();
+    // Without a majority only a member's own copy can be read, and the write is still to be tried.
+    let serializable = !untrack(|| page.has_majority());
+    let read = RangeRequest { key, serializable, ..<_>::default() }.into();
     // The key may change while the question is open.
     while let Response::Range(mut range) =
         page.connection.request(&read).await.result.map_err(|error| error.text().to_string())?

@@ -31,6 +31,9 @@ pub const PRACTICE_CLUSTER: &str = "~practice";
 /// The beginning of the name of a practice cluster that belongs to one embedded lesson.
 const OWN_PRACTICE: &str = "~practice-";
 
+/// The `&` in a person's name. It is escaped twice, because a URL is decoded before it is split.
+const AMPERSAND: &str = "%26";
+
 /// The name of the practice cluster of a lesson in the frame with this index.
 pub fn own_practice(lesson: &str, frame: u32) -> String {
     let lesson = lesson.chars().filter(char::is_ascii_alphanumeric).take(NAME_CHARS / 2);
@@ -55,6 +58,8 @@ pub struct Address {
     pub cluster: String,
     /// The only member to run. By default, the page runs all members that no other tab runs.
     pub member: Option<String>,
+    /// Whether `member` was not in the URL, and is the one that this browser has stored.
+    pub is_member_stored: bool,
     /// All initial members of the cluster.
     pub initial: Vec<String>,
     /// The hub to join, if it is not the host of the page: `HOST:PORT` with `ws://` or `wss://`.
@@ -75,6 +80,7 @@ impl Address {
         let mut address = Self {
             cluster,
             member: None,
+            is_member_stored: false,
             initial,
             hub: None,
             is_without_hub: false,
@@ -123,11 +129,23 @@ impl Address {
         !self.initial.iter().any(|name| name == member)
     }
 
+    /// Whether a member of this page is a guest: it has an invitation, or its name is from one.
+    pub fn is_guest(&self, member: &str) -> bool {
+        self.joins(member) && (self.join.is_some() || name::is_of_guest(member))
+    }
+
     /// The relative URL of the invitation with this key. `from` is the inviter's name, or empty.
     pub fn invitation_url(&self, key: &str, from: &str) -> String {
-        let from = sanitize_person_name(from)
-            .map_or_else(String::new, |name| format!("&from={}", link::escaped(name.as_bytes())));
-        format!("?cluster={}{}#join={key}{from}", self.cluster, self.hub_parameter())
+        let invited =
+            Self { join: Some(key.into()), from: sanitize_person_name(from), ..self.clone() };
+        self.cluster_url(&self.cluster) + &invited.invitation_fragment()
+    }
+
+    /// The fragment with this address's invitation.
+    pub fn invitation_fragment(&self) -> String {
+        let escaped = |name: &str| link::escaped(name.replace('&', AMPERSAND).as_bytes());
+        let from = self.from.as_deref().map(|name| format!("&from={}", escaped(name)));
+        format!("#join={}{}", self.join.as_deref().unwrap_or_default(), from.unwrap_or_default())
     }
 
     /// The greeting for an invited user. `origin` is the page's URL without its query.
@@ -225,7 +243,8 @@ fn validate_invitation(key: &str) -> Result<String, String> {
 /// Truncates a person's name, and removes characters that would break the URL.
 fn sanitize_person_name(name: &str) -> Option<String> {
     let is_allowed = |c: &char| !c.is_control() && !matches!(c, '#' | '%');
-    let name: String = name.replace('&', "+").chars().filter(is_allowed).take(NAME_CHARS).collect();
+    let name: String =
+        name.replace(AMPERSAND, "&").chars().filter(is_allowed).take(NAME_CHARS).collect();
     Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
@@ -320,11 +339,11 @@ mod tests {
         let invited = |from: &str| {
             // Decode the link first, as the page does before it parses its URL.
             let link = parse("?cluster=lab").invitation_url(key, from);
-            parse(&link.replace("%20", " ").replace("%C3%85", "Å").replace("%2B", "+"))
+            parse(&link::unescaped_text(&link).expect("the link is UTF-8"))
         };
         let welcome = |from: &str| invited(from).welcome("https://a.example/kvorum/");
         let origin = "to the cluster “lab” at a.example/kvorum.";
-        assert_eq!(welcome(" Åsa & Bo "), Some(format!("Åsa + Bo invites you {origin}")));
+        assert_eq!(welcome(" Åsa & Bo "), Some(format!("Åsa & Bo invites you {origin}")));
         assert_eq!(welcome(""), Some(format!("You are invited {origin}")));
         let long = "x".repeat(NAME_CHARS);
         assert_eq!(invited(&format!("{long}y\n")).from, Some(long));

@@ -107,7 +107,8 @@ fn members_notice(situation: &Situation) -> Option<Notice> {
     let all = &situation.cards;
     let running = all.iter().filter(|(_, card)| card.state.runs()).count();
     let has_no_data = |card: &Card| matches!(card.state, State::Away | State::Lost);
-    if running == 0 && all.iter().any(|(_, card)| card.state == State::Away) {
+    let is_away = |card: &Card| card.state == State::Away && card.location != Location::Unknown;
+    if running == 0 && all.iter().any(|(_, card)| is_away(card)) {
         return Some(Notice::Away { has_older_cluster: situation.has_older_cluster });
     }
     let in_other_tab = all.iter().any(|(_, card)| card.location == Location::OtherTab);
@@ -124,7 +125,8 @@ fn members_notice(situation: &Situation) -> Option<Notice> {
         let is_waiting = all.iter().any(|(_, card)| card.state == State::Waiting);
         return (is_waiting && !awaited.is_empty()).then_some(Notice::Forming { awaited });
     }
-    if situation.is_hub_down || Quorum::of(all, &situation.observers).holds() {
+    let is_unknown = all.iter().any(|(_, card)| card.location == Location::Unknown);
+    if situation.is_hub_down || is_unknown || Quorum::of(all, &situation.observers).holds() {
         return None;
     }
     Some(Notice::NoMajority { missing: missing(&|card| !card.state.runs()), readable: running > 0 })
@@ -187,8 +189,8 @@ impl Notice {
                     .into()
             }
             Self::HubDown { has_local_majority: false } => {
-                "Remote members are unreachable without it. \
-                 Restart it with kvorum; this page reconnects automatically."
+                "The other members may still run, but this page cannot reach them. It reconnects \
+                 automatically, once the network or the hub is back."
                     .into()
             }
             Self::OtherTab => "Tabs cannot communicate in this browser. Use that tab, or close \

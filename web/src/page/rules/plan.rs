@@ -92,12 +92,6 @@ pub fn belongs_here(
     holds(member) || (is_initial() && initial.iter().any(|name| holds(name)))
 }
 
-/// The name of a member that has joined the cluster in this browser.
-pub fn joined(initial: &[String], directories: &Directories) -> Option<String> {
-    let mut names = directories.keys().filter(|name| !initial.contains(name));
-    names.next().cloned()
-}
-
 /// Whether this browser holds a majority of the members of a cluster that owned the name earlier.
 pub fn has_older_cluster(directories: &Directories, binding: Binding) -> bool {
     let Binding::Bound(bound) = binding else { return false };
@@ -193,7 +187,6 @@ mod tests {
         assert_eq!(verdict("ann", bound, &local), Verdict::Start);
         assert_eq!(verdict("1", bound, &local), Verdict::Release);
         assert_eq!(verdict("ann", bound, &formed(&[("1", OURS)])), Verdict::Release);
-        assert_eq!(joined(&MEMBERS.map(String::from), &local).as_deref(), Some("ann"));
     }
 
     #[test]

@@ -18,6 +18,16 @@ pub fn serves(report: &MemberReport) -> bool {
     rank(report).is_some()
 }
 
+/// Whether the first requests wait for a member of this page that cannot serve yet. One that waits
+/// for peers or to be added may do so for ever, so it yields to the members behind the hub.
+pub fn is_worth_waiting_for(
+    report: &MemberReport,
+    is_invited: bool,
+    hub_has_members: bool,
+) -> bool {
+    matches!(report.role, Role::Waiting { .. }) && (is_invited || !hub_has_members)
+}
+
 /// A rank of how well a member can answer requests; lower is better.
 fn rank(report: &MemberReport) -> Option<u8> {
     match report.role {
@@ -112,6 +122,19 @@ mod tests {
         assert_eq!(choose(hub.as_ref(), true, better.iter(), true), hub);
         assert_eq!(choose(hub.as_ref(), true, better.iter(), false), local("1"));
         assert_eq!(choose(hub.as_ref(), false, better.iter(), true), local("1"));
+    }
+
+    #[test]
+    fn requests_wait_for_a_member_that_joins_or_is_ahead_of_the_hub() {
+        let waiting = report("1", Role::Waiting { awaited: Vec::new() }, None);
+        assert!(is_worth_waiting_for(&waiting, true, true));
+        assert!(is_worth_waiting_for(&waiting, false, false));
+        assert!(!is_worth_waiting_for(&waiting, false, true));
+        assert!(!is_worth_waiting_for(
+            &report("1", Role::Refused("late".into()), None),
+            true,
+            true
+        ));
     }
 
     #[test]

@@ -13,6 +13,7 @@ use crate::browser::channel::TabMessage;
 use crate::browser::locks::{self, LockGuard};
 use crate::browser::worker::{FromWorker, Start, ToWorker, Worker};
 use crate::browser::{shared, storage, time, visit};
+use crate::cluster::rules::name;
 use crate::page::Page;
 use crate::page::rules::lifecycle::{Lifecycle, MemberEvent, Phase, Reaction, Storage};
 use crate::page::rules::plan::{self, Binding, Membership, Verdict};
@@ -42,7 +43,9 @@ impl Page {
             }
             return;
         }
-        if let (Some(member), Some(key)) = (&address.member, &address.join) {
+        if let (Some(member), Some(key)) = (&address.member, &address.join)
+            && !self.was_removed(member)
+        {
             self.hosting.invitation_keys.write_value().insert(member.clone(), key.clone());
         }
         if address.member.is_none() {
@@ -63,13 +66,17 @@ impl Page {
         }
     }
 
-    /// Acquires the members that have joined the cluster from this browser.
+    /// Acquires the members that have joined the cluster from this browser, except for guests that
+    /// a later one has succeeded.
     fn acquire_joined_members(self) {
         spawn_local(async move {
             self.list_directories().await;
             let address = self.address();
             let stored = Vec::from_iter(self.hosting.directories.read_untracked().keys().cloned());
-            for name in stored.into_iter().filter(|name| address.joins(name)) {
+            let last = self.own_guest();
+            let is_earlier =
+                |it: &String| name::is_of_guest(it) && last.iter().any(|own| own != it);
+            for name in stored.into_iter().filter(|name| address.joins(name) && !is_earlier(name)) {
                 self.acquire_member(name, false).await;
             }
         });
@@ -89,6 +96,11 @@ impl Page {
     pub(crate) fn run_here(self, name: &str) {
         let name = name.to_owned();
         spawn_local(async move { self.acquire_member(name, false).await });
+    }
+
+    /// The button `Move it here`: acquires a member that another tab runs.
+    pub(crate) fn move_here(self, name: String) {
+        spawn_local(self.acquire_member(name, true));
     }
 
     /// Acquires a member's lock, and starts the member if it may run here. With `request_handover`,

@@ -170,6 +170,12 @@ impl Page {
         })
     }
 
+    /// Whether a majority of the voters runs, and a member knows a leader. The second alone is not
+    /// enough, because a guest at rest does not notice that its leader is gone.
+    pub(crate) fn has_majority(self) -> bool {
+        self.connection.has_leader.get() && self.roster.quorum().holds()
+    }
+
     /// The cluster's id, once it has formed.
     pub(crate) fn cluster_id(self) -> Option<ClusterId> {
         self.connection.cluster.get()

@@ -31,14 +31,15 @@ impl Page {
         // page without members uses it anyway, to show the hub's error.
         let has_members = !self.hosting.lifecycles.with_untracked(LiteMap::is_empty);
         let is_hub_unusable = self.source == Source::UntrustedHub && has_members;
-        // Make requests wait while this page's members start, because the hub would answer that
-        // there are no members.
+        let has_remote_members = !self.relay.present.with_untracked(LiteMap::is_empty);
         let is_starting = self
             .hosting
             .lifecycles
             .with_untracked(|lifecycles| lifecycles.values().any(Lifecycle::is_starting))
-            || self.hosting.pending_locks.get_untracked() > 0
-                && self.relay.present.with_untracked(LiteMap::is_empty);
+            || self.hosting.pending_locks.get_untracked() > 0 && !has_remote_members
+            || self.is_about_to_serve(has_remote_members);
+        // Make requests wait while this page's members start. The hub would answer that there are
+        // no members, or send the values that a joining member downloads anyway.
         let is_opening = is_starting && self.connection.route().is_none();
         let hub_up = self.relay.link.get_untracked() == Link::Up && !is_hub_unusable && !is_opening;
         let connection = self.connection;
@@ -75,6 +76,15 @@ impl Page {
             self.connection.after(STALL + STALL / 10, move || self.reroute());
         }
         since.is_some_and(|since| now - since >= STALL.as_secs_f64() * 1000.0)
+    }
+
+    fn is_about_to_serve(self, has_remote_members: bool) -> bool {
+        let (reports, keys) = (self.hosting.reports, self.hosting.invitation_keys);
+        let is_invited = |name: &str| keys.read_value().contains_key(name);
+        self.is_forming_here()
+            || reports.read_untracked().values().any(|report| {
+                route::is_worth_waiting_for(report, is_invited(&report.name), has_remote_members)
+            })
     }
 
     /// Whether a majority of the initial members runs in this page, and is forming the cluster.

@@ -39,7 +39,9 @@ pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
     };
     let member = page.address().member.filter(|name| !page.address().joins(name));
     let is_members_tab = member.is_some();
-    let headline = memo(move || match &member {
+    let runs_no_other =
+        move |name: &&String| page.hosting.lifecycles.read().keys().all(|it| it == *name);
+    let headline = memo(move || match member.as_ref().filter(runs_no_other) {
         Some(name) => {
             // The story goes on with an election only once the member leads from this tab.
             let scene = live.static_scene.read();
