@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { BadProxy } from '../lib/bad_proxy.mjs';
+import { certify } from '../lib/certificate.mjs';
 import { need } from '../lib/env.mjs';
 import { Etcdctl } from '../lib/etcdctl.mjs';
 import { freePorts } from '../lib/ports.mjs';
@@ -66,19 +66,6 @@ scene('members of a private cluster share it through a hub that reads, changes a
   // The page itself says why.
   stage.expects(/501|WebSocket/);
 });
-
-/** A certificate of this machine, as `kvorum server --auto-tls` makes it. */
-async function certify(stage, port) {
-  const dir = join(stage.dir, 'certifies');
-  const at = `https://127.0.0.1:${port}`;
-  const server = run(stage, ['--auto-tls', '--data-dir', dir, '--listen-client-urls', at,
-    '--advertise-client-urls', at, '--listen-peer-urls', 'http://127.0.0.1:0']);
-  const read = (name) => readFile(join(dir, 'fixtures/client', name), 'utf8');
-  const [cert, key] = await until('a certificate', () =>
-    Promise.all([read('cert.pem'), read('key.pem')]));
-  server.kill();
-  return { cert, key };
-}
 
 function run(stage, flags) {
   const server = spawn(need('KVORUM_BIN'), ['server', ...flags], { stdio: 'ignore' });
