@@ -1,6 +1,6 @@
 //! etcd's v3 discovery (`--discovery-endpoints`): the initial members register in another etcd
 //! cluster, the discovery service, where a key holds their expected number. Keys and errors are the
-//! same as in etcd, so some of the members may run etcd.
+//! same as in etcd, so the discovery service may be etcd. The members must all run Kvorum.
 //!
 //! ```text
 //! /_etcd/registry/TOKEN/_config/size     3
