@@ -61,11 +61,11 @@ fn each_near_miss_is_refused() {
 fn each_step_and_each_task_has_a_near_miss() {
     let (misses, lessons) = (near_misses(), listed());
     // The checks of tasks run commands of the terminal, so their mistakes are made in a browser.
-    let scenes = read("tests/page/tasks.test.mjs");
+    let scenes = read("tests/page/lib/task_misses.mjs");
     for (name, lesson) in &lessons {
         for step in &lesson.steps {
             let is_tested = match name.strip_prefix("exam-").filter(|_| lesson.is_task) {
-                Some(task) => scenes.contains(&format!("openTask(stage, '{task}')")),
+                Some(task) => scenes.contains(&format!("async function {task}")),
                 None => misses.iter().any(|miss| miss.lesson == name && miss.step == step.title),
             };
             assert!(is_tested, "{name}: `{}` has no near miss", step.title);

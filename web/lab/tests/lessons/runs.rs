@@ -3,6 +3,7 @@
 
 use kvorum_lab::{Lab, Script};
 use kvorum_web::cluster::rules::scene::Role;
+use sim::random::Random;
 
 fn open(script: &str) -> Lab {
     let mut lab = Lab::new(Script::parse(script).expect("parse the script"));
@@ -76,6 +77,28 @@ fn a_link_shows_what_its_author_saw_at_each_event() {
             let seen = author.events().partition_point(|event| event.at <= at);
             assert_eq!(link.events(), &author.events()[..seen], "{script}; at {at}");
             assert_eq!(link.view(at as f64), author.view(at as f64), "{script}; at {at}");
+        }
+    }
+}
+
+#[test]
+fn a_link_shows_what_its_author_saw_after_steps_rewinds_and_actions() {
+    const ACTIONS: &[&str] =
+        &["put 1 a=%3B%2B", "get 2 a", "crash 1", "start 1", "isolate 2", "lossy 1 3", "heal"];
+    for seed in 0..4 {
+        let (mut random, mut author, mut at) = (Random::new(seed), open("at 2000"), 2000);
+        for _ in 0..12 {
+            match random.pick(&["play", "step", "back", "act", "act"]) {
+                Some("play") => at += 333,
+                Some("step") => at = author.next(at as f64),
+                Some("back") => at = author.previous(at as f64),
+                _ => author.act(at, random.pick(ACTIONS).unwrap()).unwrap(),
+            }
+            run(&mut author, at);
+            let script = author.script(at).to_string();
+            let (link, seen) = (open(&script), author.events().partition_point(|it| it.at <= at));
+            assert_eq!(link.events(), &author.events()[..seen], "{script}");
+            assert_eq!(link.view(at as f64), author.view(at as f64), "{script}");
         }
     }
 }
