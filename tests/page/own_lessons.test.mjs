@@ -97,6 +97,30 @@ scene('a lesson may have any name, and a host that has a page for each path', as
   await tab.says('[data-step=now]:has(.goals) h3', /^Lower it/, PREPARED_MS);
 });
 
+scene('frames on different pages have different clusters, for any name', async (stage) => {
+  const dir = join(stage.dir, 'host');
+  await cp(need('KVORUM_SITE'), join(dir, 'kvorum'), { recursive: true });
+  await writeFile(join(dir, 'kvorum/lessons/c++ & more.md'), lesson('A flag'));
+  const plain = '<iframe src="kvorum/?lesson=c%2B%2B+%26+more" width="750" height="760"></iframe>';
+  const element = `<script type="module" src="kvorum/assets/embed.js"></script>
+    <kvorum-cluster lesson="c++ &amp; more"></kvorum-cluster>`;
+  for (const [name, body] of Object.entries({ index: plain, other: plain, element })) {
+    const head = '<!doctype html><title>A book</title><link rel="icon" href="data:,">';
+    await writeFile(join(dir, `${name}.html`), head + body);
+  }
+  const server = stage.ends(await FileServer.start(dir));
+  const { page } = await (await stage.browser(server)).open('/index.html');
+  const frame = page.frameLocator('iframe');
+  const cluster = async (name) => {
+    if (name) await page.goto(`${server.url}/${name}.html`);
+    await frame.getByRole('button', { name: 'Run put flag up' }).waitFor({ timeout: PREPARED_MS });
+    return frame.locator('[data-field=cluster]').textContent();
+  };
+  const clusters = [await cluster(), await cluster('other'), await cluster('element')];
+  assert.equal(new Set(clusters).size, 3);
+  assert.equal(await cluster('index'), clusters[0]);
+});
+
 scene('an embedded task takes the focus only when the reader goes to it', async (stage) => {
   const dir = join(stage.dir, 'host');
   await cp(need('KVORUM_SITE'), join(dir, 'kvorum'), { recursive: true });

@@ -131,20 +131,29 @@ fn frame_index() -> Option<u32> {
     (parent != own).then_some(index.unwrap_or(count))
 }
 
+/// The page around this frame. Of one from another origin, browsers usually tell only the origin.
+fn parent_page() -> String {
+    let location = js::get(&js::get(&window(), "parent"), "location");
+    let referrer = || js::get_string(&js::get(&window(), "document"), "referrer");
+    js::get_string(&location, "pathname").or_else(referrer).unwrap_or_default()
+}
+
 /// The relative URL of a lesson on the practice cluster, with this page's seed and looks.
 pub(crate) fn practice_url(lesson: &str) -> String {
-    let url = format!("?{}&lesson={lesson}", address::PRACTICE);
+    let url = format!("?{}&lesson={}", address::PRACTICE, encoded(lesson));
     let keep = |url: String, name| address::with_parameter(&url, name, parameter(name).as_deref());
     ["seed", "theme"].into_iter().fold(url, keep)
 }
 
 /// The relative URL to which this page has to go for a lesson; `None` if it has the right cluster.
-pub(crate) fn url_for_lesson(lesson: &str) -> Option<String> {
-    let url = practice_url(lesson);
+pub(crate) fn url_for_lesson(parameter: &str) -> Option<String> {
+    let lesson = decoded(parameter);
+    let url = practice_url(&lesson);
     match frame_index() {
         None => (!is_practice()).then_some(url),
         Some(index) => own_practice().is_none().then(|| {
-            address::with_parameter(&url, "cluster", Some(&address::own_practice(lesson, index)))
+            let cluster = address::own_practice(&parent_page(), &lesson, index);
+            address::with_parameter(&url, "cluster", Some(&cluster))
         }),
     }
 }
@@ -169,7 +178,18 @@ pub(crate) fn name_tab() {
 
 /// The name of the lesson in the page's URL, as its file has it. It is empty for their list.
 pub(crate) fn lesson() -> Option<String> {
-    parameter("lesson").map(|name| js_sys::decode_uri_component(&name).map_or(name, String::from))
+    parameter("lesson").as_deref().map(decoded)
+}
+
+/// A text as the value of a query parameter.
+pub(crate) fn encoded(text: &str) -> String {
+    js_sys::encode_uri_component(text).into()
+}
+
+/// The text in the value of a query parameter, where `+` stands for a space.
+fn decoded(value: &str) -> String {
+    let value = value.replace('+', " ");
+    js_sys::decode_uri_component(&value).map_or(value, String::from)
 }
 
 /// The value of a query parameter of the page's URL, not decoded.

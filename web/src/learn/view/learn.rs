@@ -111,7 +111,7 @@ pub(crate) fn Opener(
     }
     let (name, target) = (file.trim_end_matches(".md"), visit::PRACTICE_TAB);
     let href = match stage {
-        Stage::Lab => format!("?lab&lesson={name}"),
+        Stage::Lab => format!("?lab&lesson={}", visit::encoded(name)),
         Stage::Live => visit::practice_url(name),
     };
     view! { <a class=format!("button {class}") href=href target=target>{children()}</a> }.into_any()

@@ -34,10 +34,12 @@ const OWN_PRACTICE: &str = "~practice-";
 /// The `&` in a person's name. It is escaped twice, because a URL is decoded before it is split.
 const AMPERSAND: &str = "%26";
 
-/// The name of the practice cluster of a lesson in the frame with this index.
-pub fn own_practice(lesson: &str, frame: u32) -> String {
-    let lesson = lesson.chars().filter(char::is_ascii_alphanumeric).take(NAME_CHARS / 2);
-    format!("{OWN_PRACTICE}{}-{frame}", String::from_iter(lesson))
+/// The name of the practice cluster of a lesson in the frame with this index on a page.
+pub fn own_practice(page: &str, lesson: &str, frame: u32) -> String {
+    // FNV-1a, because a name is too short for a path.
+    let mix = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(16_777_619);
+    let hash = [page, lesson].join(" ").bytes().fold(2_166_136_261, mix);
+    format!("{OWN_PRACTICE}{hash:x}-frame{frame}")
 }
 
 /// A query, with its `?`, in which a parameter is set or removed. The others stay as they are.
@@ -411,8 +413,12 @@ mod tests {
         assert!(validate_name("cluster", PRACTICE_CLUSTER).is_err());
         assert!(!parse("?cluster=practice&hub=none").is_practice());
         assert_eq!(parse("?cluster=~practice"), parse(PRACTICE));
-        let own = parse(&format!("?hub=https://a.example&cluster={}", own_practice("a/b", 2)));
-        assert!(own.is_practice() && own.hub.is_none() && own.cluster == "~practice-ab-2");
+        let name = own_practice("/one", "a/b", 2);
+        let own = parse(&format!("?hub=https://a.example&cluster={name}"));
+        assert!(own.is_practice() && own.hub.is_none() && own.cluster == name);
+        for (page, lesson, frame) in [("/two", "a/b", 2), ("/one", "a-b", 2), ("/one", "a/b", 1)] {
+            assert_ne!(own_practice(page, lesson, frame), name);
+        }
         for name in ["~practice2", "~practice-a/b", "~practice-~"] {
             assert!(Address::parse(&format!("?cluster={name}")).is_err(), "{name}");
         }

@@ -14,7 +14,7 @@ pub fn keep_lesson_in_address(lessons: Lessons) {
     let open = move || lessons.open.get().map(|file| file.trim_end_matches(".md").to_owned());
     effect(move || {
         if open() != named() {
-            visit::set_parameter("lesson", open().as_deref());
+            visit::set_parameter("lesson", open().as_deref().map(visit::encoded).as_deref());
         }
     });
     let follow = move || match named() {
