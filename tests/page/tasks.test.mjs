@@ -259,6 +259,46 @@ scene("a candidate's first commands find the fault, and vi writes and quits", as
   await expect('✓✓✓');
 });
 
+scene('a reload does not restart the API server for the candidate', async (stage) => {
+  const { learner, page, tab, run, details, check, expect } = await openTask(stage, 'restore');
+  const [, file, directory] = await details();
+  await run(`cd ${MANIFESTS}`);
+  // The commands of a check run in another directory.
+  await check();
+  await page.reload();
+  await ready(tab);
+  await check();
+  assert.equal(await run('pwd'), `${MANIFESTS}\n`);
+
+  const restore = async () => {
+    await run(`etcdutl snapshot restore ${file} --data-dir ${directory}`);
+    await learner.startFrom(directory);
+    await expect('✓✓✓✕✓');
+  };
+  await restore();
+  await page.reload();
+  await tab.says('.begun-again', /old cache.* begins again/, PREPARED_MS);
+  await ready(tab);
+  assert.deepEqual([await check(), await run('pwd')], ['✕✕✕✕✓', '/root\n']);
+
+  await restore();
+  const change = (text) =>
+    `sed -i 's/  namespace: kube-system/${text}/' ${MANIFESTS}/kube-apiserver.yaml`;
+  await run(change('  namespace: kube-system # a comment'));
+  assert.equal(await check(), '✓✓✓✕✓');
+  await run(change('  labels: {a: b}'));
+  await expect('✓✓✓✓✓');
+});
+
+scene('output is appended, copied and merged with errors', async (stage) => {
+  const { run } = await openTask(stage, 'save');
+  assert.equal(await run('echo one | sudo tee /tmp/out'), 'one\n');
+  await run('echo two >> /tmp/out', 'cat /none >> /tmp/out 2>&1');
+  assert.match(await run('cat /none 2>&1 >> /tmp/out'), /^cat: /);
+  assert.match(await run('cat /tmp/out'), /^one\ntwo\ncat: [^\n]+\n$/);
+  assert.match(await run('crictl logs etcd 2>&1 | tail -1'), /^info .* a leader\n$/);
+});
+
 const ETCD = `${MANIFESTS}/etcd.yaml`;
 const API_SERVER = `${MANIFESTS}/kube-apiserver.yaml`;
 

@@ -26,6 +26,8 @@ export async function run({ line, serve }) {
     complain: (/** @type {string} */ text) => (printed.errors += text),
     line: async () => undefined,
     interrupted: () => new Promise(() => {}),
+    announce: (/** @type {string} */ name, /** @type {boolean} */ detail) =>
+      dispatchEvent(new CustomEvent(name, { detail })),
     // A lesson's own backup is no download, and its commands are not the learner's.
     save() {},
     count() {},

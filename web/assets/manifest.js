@@ -84,14 +84,12 @@ class Manifest extends HTMLElement {
       /** Writes the file. Resolves to the reason why no pod starts from it, if there is one. */
       const write = async () => {
         await restoring;
-        const hasChanged = written !== text.value;
         written = text.value;
         noteStart = undefined;
         status.textContent = '';
         try {
           if (!path?.endsWith(API_SERVER)) restoring = restore(saveManifest(written), noteStarted);
-          // The kubelet restarts a pod only if its manifest has changed.
-          else if (saveApiServer(written, path) && hasChanged) restartApiServer();
+          else if (saveApiServer(written, path)) restartApiServer();
         } catch (error) {
           status.textContent = /** @type {Error} */ (error).message;
         }

@@ -1,6 +1,8 @@
 //! Plays the kubelet of the control plane node: it starts etcd and the model's API server anew when
 //! a command has changed their manifests, and answers for their static pods.
 
+use serde_yaml_ng::Value;
+
 use crate::control_plane::{self, API_SERVER_MANIFEST, MANIFEST};
 use crate::files::{self, Files};
 use crate::io::Io;
@@ -12,15 +14,20 @@ pub(crate) const API_SERVER_HINT: &str = "Hint: the API server is a static pod. 
     move kube-apiserver.yaml out of /etc/kubernetes/manifests and back.";
 
 /// The manifests that the kubelet sees.
-#[derive(PartialEq, Eq)]
 pub(crate) struct Manifests {
     etcd: Option<api::Bytes>,
-    has_api_server: bool,
+    /// The pod of the API server, if it works.
+    api_server: Option<Value>,
 }
 
 impl Manifests {
     pub(crate) fn of(files: &Files) -> Self {
-        Self { etcd: files.get(MANIFEST), has_api_server: api_server(files).is_ok() }
+        Self { etcd: files.get(MANIFEST), api_server: api_server(files).ok() }
+    }
+
+    /// Whether the API server starts anew. The kubelet compares pods, so a comment is no change.
+    pub(crate) fn starts_api_server(&self, before: &Self) -> bool {
+        self.api_server.is_some() && self.api_server != before.api_server
     }
 }
 
@@ -28,7 +35,7 @@ impl Manifests {
 /// even if the manifest is the same.
 pub(crate) fn react(before: &Manifests, has_restarted: bool, io: &Io) {
     let now = files::with(|files| Manifests::of(files));
-    let starts_api_server = now.has_api_server && !before.has_api_server;
+    let starts_api_server = now.starts_api_server(before);
     let has_changed = now.etcd != before.etcd;
     let database = now.etcd.filter(|_| has_changed || has_restarted).map(|manifest| {
         files::with(|files| control_plane::database(files, &String::from_utf8_lossy(&manifest)))
@@ -173,6 +180,23 @@ mod tests {
         assert_eq!(switched, Some(Ok("Switched to context \"a\".\n".into())));
         assert!(ask(&files, "kubectl get pods").unwrap().unwrap_err().contains("was refused"));
         assert_eq!(ask(&files, "curl 10.244.1.2"), None);
+    }
+
+    #[test]
+    fn the_api_server_restarts_only_for_another_pod() {
+        let mut files = Files::default();
+        control_plane::install(&mut files);
+        let first = include_str!("kube-apiserver.yaml");
+        for (text, starts) in [
+            (format!("{first}# a comment\n"), false),
+            (first.replace("metadata:\n", "metadata:\n  annotations: {a: b}\n"), true),
+            (first.replace(":2379", ":2380"), false),
+            (first.into(), true),
+        ] {
+            let before = Manifests::of(&files);
+            files.write(API_SERVER_MANIFEST, text.clone().into());
+            assert_eq!(Manifests::of(&files).starts_api_server(&before), starts, "{text}");
+        }
     }
 
     #[test]

@@ -64,29 +64,28 @@ thread_local! {
 /// Runs a command line. Returns the exit code.
 #[wasm_bindgen]
 pub async fn run(line: String, io: Io) -> u8 {
-    let is_lesson = io.is_lesson();
-    let work = Box::pin(run_line(line, io));
-    if is_lesson { files::at_home(work).await } else { work.await }
-}
-
-async fn run_line(line: String, io: Io) -> u8 {
     // Only a node in the browser keeps its files for a reload: a server's backups stay in memory.
-    let is_node = io.page().is_in_browser;
+    let (is_node, is_lesson) = (io.page().is_in_browser, io.is_lesson());
     if is_node {
         files::with(open_node);
     }
+    let work = Box::pin(run_line(line, io));
+    let code = if is_lesson { files::at_home(work).await } else { work.await };
+    if is_node {
+        files::with(|files| saved::save(files));
+    }
+    code
+}
+
+async fn run_line(line: String, io: Io) -> u8 {
     // Pipes and redirections belong to the node, whose files they use.
-    let code = match Pipeline::split(&line).filter(|_| is_node) {
+    match Pipeline::split(&line).filter(|_| io.page().is_in_browser) {
         None => run_command(&line, io).await,
         Some(pipeline) => pipeline.run(&io).await.unwrap_or_else(|why| {
             io.complain(&format!("{why}\n"));
             EXIT_USAGE
         }),
-    };
-    if is_node {
-        files::with(|files| saved::save(files));
     }
-    code
 }
 
 /// Forgets the variables and the files, at a logout.
@@ -102,9 +101,9 @@ pub fn forget() {
 /// Gives the node its first files again, for a step or a task that starts anew.
 #[wasm_bindgen(js_name = resetNode)]
 pub fn reset_node() {
-    files::enter(files::HOME);
     files::with(|files| {
         saved::load(files);
+        files::enter(files::HOME);
         control_plane::reset(files);
         saved::save(files);
     });
@@ -233,14 +232,15 @@ pub fn manifest(path: Option<String>) -> String {
     String::from_utf8_lossy(&manifest.unwrap_or_default()).into_owned()
 }
 
-/// Saves a manifest of the API server. Returns whether the API server starts from it.
+/// Saves a manifest of the API server. Returns whether the API server starts anew from it.
 #[wasm_bindgen(js_name = saveApiServer)]
 #[must_use]
 pub fn save_api_server(manifest: &str, path: &str) -> bool {
     files::with(|files| {
+        let before = Manifests::of(files);
         files.write(path, manifest.into());
         saved::save(files);
-        path == control_plane::API_SERVER_MANIFEST && static_pods::api_server(files).is_ok()
+        Manifests::of(files).starts_api_server(&before)
     })
 }
 

@@ -68,7 +68,7 @@ pub(crate) fn pods(files: &Files) -> [Pod; 2] {
     };
     [
         pod("etcd", MANIFEST, static_pods::etcd_directory(files).map(drop)),
-        pod("kube-apiserver", API_SERVER_MANIFEST, static_pods::api_server(files)),
+        pod("kube-apiserver", API_SERVER_MANIFEST, static_pods::api_server(files).map(drop)),
     ]
 }
 
@@ -82,6 +82,11 @@ pub(crate) fn run(
     let names = |unit: &str| words.iter().any(|it| it.trim_end_matches(".service").ends_with(unit));
     let other_unit = ["etcd", "kube-apiserver"].into_iter().find(|unit| names(unit));
     let is_status = words.contains(&"status") || words.contains(&"is-active");
+    // As in `-u NAME`, `-xeu NAME` and `--unit=NAME`.
+    let is_unit_flag = |word: &&str| match word.strip_prefix("--") {
+        Some(long) => long.starts_with("unit"),
+        None => word.starts_with('-') && word.contains('u'),
+    };
     Some(match *words {
         ["crictl", ref rest @ ..] => crictl(files, members, rest),
         ["journalctl", ..] | ["systemctl" | "service", ..]
@@ -91,6 +96,9 @@ pub(crate) fn run(
                 "Unit {unit}.service could not be found.\nHint: {unit} is a static pod. `crictl ps \
                  -a` shows its container, and `crictl logs ID` its log."
             ))
+        }
+        ["journalctl", ..] if words.iter().any(is_unit_flag) && !names("kubelet") => {
+            Err("The only unit here is the kubelet: `journalctl -u kubelet`.".into())
         }
         ["journalctl", ..] => Ok(journal(files)),
         ["systemctl" | "service", ..] if is_status && !names("kubelet") => {
@@ -150,6 +158,7 @@ fn containers(pods: &[Pod], flags: &[&str]) -> Result<String, String> {
         match flag {
             "-a" | "--all" => shows_all = true,
             "-q" | "--quiet" => is_quiet = true,
+            "-aq" | "-qa" => (shows_all, is_quiet) = (true, true),
             "--name" => name = flags.next().ok_or("crictl: --name needs a value")?,
             _ => return Err(format!("crictl: {flag} is not known here, only -a, -q and --name")),
         }
@@ -225,7 +234,7 @@ mod tests {
         let ask = |line: &str| ask(&files, &HEALTHY, line).unwrap();
         assert!(ask("crictl ps").contains("Running  etcd") && !ask("crictl ps").contains("kube"));
         assert!(ask("crictl ps -a").contains("Exited   kube-apiserver"));
-        let id = ask("crictl ps -a -q --name=kube-apiserver");
+        let id = ask("crictl ps -aq --name=kube-apiserver");
         let log = ask(&format!("crictl logs --tail 5 {}", &id[..5]));
         assert!(log.contains("connect to https://127.0.0.1:2380"), "{log}");
         for line in ["journalctl -u kubelet --no-pager", "systemctl status kubelet.service"] {
@@ -261,6 +270,7 @@ mod tests {
             "systemctl status etcd",
             "systemctl status docker",
             "journalctl -u etcd.service",
+            "journalctl -xeu containerd",
             "crictl rm etcd",
             "crictl ps -o json",
             "crictl logs",

@@ -7,18 +7,37 @@ use js_sys::{Object, Reflect};
 use wasm_bindgen::prelude::*;
 
 use crate::io::Io;
+use crate::line::KUBECTL;
 use crate::options::Options;
 use crate::{control_plane, files, grep, parse, run_command, runs_until_interrupted};
 
 /// The file in which a command after a pipe finds the output of the one before it.
 const STDIN: &str = "/dev/stdin";
-const FILTERS: &str = "after `|`, only grep, head, tail, wc -l and kubectl apply -f - work here";
+const FILTERS: &str =
+    "after `|`, only grep, head, tail, wc -l, tee and kubectl apply -f - work here";
+/// The end of a command whose errors go where its output goes.
+const MERGE: &str = " 2>&1";
 
 /// A line with several commands, or with a file for its output.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Pipeline<'a> {
     commands: Vec<&'a str>,
+    /// What follows the first `>`.
     target: Option<&'a str>,
+}
+
+/// A file that takes the output of a command.
+struct Target {
+    path: String,
+    appends: bool,
+}
+
+/// What is done with the output of the first command.
+enum Stage<'a> {
+    Filter(Vec<String>),
+    Tee(Target),
+    /// The command `kubectl … -f -`, and whether its errors count as output.
+    Apply(&'a str, bool),
 }
 
 impl<'a> Pipeline<'a> {
@@ -37,6 +56,8 @@ impl<'a> Pipeline<'a> {
                 (Some(_), _) => {}
                 (None, '"' | '\'') => quote = Some(letter),
                 (None, '#') if before == ' ' => break,
+                (None, '>' | '&') if is_in_merge(line, index) => {}
+                (None, '>') if before == '>' && signs.last() == Some(&(index - 1, '>')) => {}
                 (None, '<' | '&' | ';') => return None,
                 (None, '|' | '>') if letter == '|' || before == ' ' => signs.push((index, letter)),
                 (None, '>') => return None,
@@ -46,69 +67,120 @@ impl<'a> Pipeline<'a> {
         let starts = [0].into_iter().chain(signs.iter().map(|(index, _)| index + 1));
         let ends = signs.iter().map(|(index, _)| *index).chain([line.len()]);
         let mut commands: Vec<_> = starts.zip(ends).map(|(a, b)| line[a..b].trim()).collect();
-        let ((_, last), others) = signs.split_last()?;
+        let Some(((_, last), others)) = signs.split_last() else {
+            return line.trim_end().ends_with(MERGE).then_some(Self { commands, target: None });
+        };
         let is_plain = others.iter().all(|(_, sign)| *sign == '|') && !commands.contains(&"");
         let target = if *last == '>' { commands.pop() } else { None };
         is_plain.then_some(Self { commands, target })
     }
 
+    /// A command without its `2>&1`, and whether its errors go into the pipe or the file.
+    fn command(&self, index: usize) -> (&'a str, bool) {
+        let command = self.commands[index];
+        // In `2>&1 > FILE`, the errors stay on the screen.
+        let last_words = if index + 1 < self.commands.len() { Some(command) } else { self.target };
+        (command.trim_end_matches(MERGE), last_words.is_some_and(|words| words.ends_with(MERGE)))
+    }
+
     /// Runs the commands, and returns the exit code. Nothing runs if any part is not understood.
     pub(crate) async fn run(&self, io: &Io) -> Result<u8, String> {
-        let (first, rest) = self.commands.split_first().ok_or("name a command")?;
+        let (first, merges) = self.command(0);
         if runs_until_interrupted(first) {
             return Err("the output of a command that does not end cannot be passed on".into());
         }
-        let target = self.target.map(checked_target).transpose()?;
-        let mut filters = Vec::new();
-        for command in rest {
-            let line = parse(command)?;
-            let words =
-                Vec::from_iter(line.words.iter().map(|w| String::from_utf8_lossy(w).into()));
-            let applies = line.program == crate::line::KUBECTL && command.ends_with(" -");
-            if !applies && (line.is_named || filter(&words, "")?.is_none()) {
-                return Err(FILTERS.into());
+        let target = self.target.map(Target::parse).transpose()?;
+        let rest = (1..self.commands.len()).map(|index| self.command(index));
+        let stages: Result<Vec<_>, _> = rest.map(|(it, merges)| Stage::parse(it, merges)).collect();
+        let stages = stages?;
+        let (mut code, mut text) = captured(first, merges, io).await;
+        for stage in stages {
+            match stage {
+                Stage::Filter(words) => text = filter(&words, &text)?.unwrap_or_default(),
+                Stage::Tee(target) => target.write(&text)?,
+                Stage::Apply(command, merges) => {
+                    files::with(|files| files.write(STDIN, text.into()));
+                    let command = format!("{}{STDIN}", command.trim_end_matches('-'));
+                    (code, text) = captured(&command, merges, io).await;
+                    files::with(|files| files.remove(STDIN));
+                }
             }
-            filters.push((command, words));
-        }
-        let (mut code, mut text) = captured(first, io).await;
-        for (command, words) in filters {
-            if let Some(filtered) = filter(&words, &text)? {
-                text = filtered;
-                continue;
-            }
-            files::with(|files| files.write(STDIN, text.into()));
-            (code, text) = captured(&format!("{}{STDIN}", command.trim_end_matches('-')), io).await;
-            files::with(|files| files.remove(STDIN));
         }
         match target {
-            Some(path) => drop(files::with(|files| files.write(&path, text.into()))),
+            Some(target) => target.write(&text)?,
             None => io.print(&text),
         }
         Ok(code)
     }
 }
 
-fn checked_target(written: &str) -> Result<String, String> {
-    let words = parse(&format!("echo {written}"))?.words;
-    let [_, path] = &*words else { return Err("write one file after `>`".into()) };
-    let path = String::from_utf8_lossy(path).into_owned();
-    files::with(|files| files.check_creatable(&path))?;
-    match control_plane::is_own(&path) {
-        true => Err(format!("{path} belongs to the node: name a new file")),
-        false => Ok(path),
+/// Whether the sign at this index is the `>` or the `&` of [`MERGE`].
+fn is_in_merge(line: &str, index: usize) -> bool {
+    line.match_indices(MERGE).any(|(start, _)| (start..start + MERGE.len()).contains(&index))
+}
+
+impl<'a> Stage<'a> {
+    fn parse(command: &'a str, merges: bool) -> Result<Self, String> {
+        let line = parse(command)?;
+        let words: Vec<String> =
+            line.words.iter().map(|word| String::from_utf8_lossy(word).into()).collect();
+        match words.split_first() {
+            _ if line.program == KUBECTL && command.ends_with(" -") => {
+                Ok(Self::Apply(command, merges))
+            }
+            _ if line.is_named => Err(FILTERS.into()),
+            Some((program, rest)) if program == "tee" => {
+                let options = Options::parse(rest, "a")?;
+                let [path] = *options.operands else {
+                    return Err("tee takes one file here".into());
+                };
+                Target::new(path, options.has('a')).map(Self::Tee)
+            }
+            _ if filter(&words, "")?.is_some() => Ok(Self::Filter(words)),
+            _ => Err(FILTERS.into()),
+        }
     }
 }
 
-/// Runs a command, and returns its exit code and its standard output.
-async fn captured(command: &str, io: &Io) -> (u8, String) {
+impl Target {
+    /// Parses what follows the first `>` of a line.
+    fn parse(written: &str) -> Result<Self, String> {
+        let name = written.trim_start_matches('>').trim_end_matches(MERGE);
+        let words = parse(&format!("echo {name}"))?.words;
+        let [_, path] = &*words else { return Err("write one file after `>`".into()) };
+        Self::new(&String::from_utf8_lossy(path), written.starts_with('>'))
+    }
+
+    fn new(path: &str, appends: bool) -> Result<Self, String> {
+        files::with(|files| files.check_creatable(path))?;
+        match control_plane::is_own(path) {
+            true => Err(format!("{path} belongs to the node: name a new file")),
+            false => Ok(Self { path: path.into(), appends }),
+        }
+    }
+
+    fn write(&self, text: &str) -> Result<(), String> {
+        let fits = files::with(|files| {
+            let kept = files.get(&self.path).filter(|_| self.appends).unwrap_or_default();
+            files.write(&self.path, [&kept, text.as_bytes()].concat())
+        });
+        fits.then_some(()).ok_or("the terminal's files are limited to 256 MiB: remove some".into())
+    }
+}
+
+/// Runs a command, and returns its exit code and its standard output. With `merges`, that includes
+/// its errors.
+async fn captured(command: &str, merges: bool, io: &Io) -> (u8, String) {
     let output = Rc::new(RefCell::new(String::new()));
     let collected = output.clone();
     let print = Closure::<dyn Fn(String)>::new(move |text: String| {
         collected.borrow_mut().push_str(&text);
     });
-    let quiet = Object::create(io.unchecked_ref::<Object>());
-    // Setting a property of a new object cannot fail.
-    let _ = Reflect::set(&quiet, &"print".into(), &print.into_js_value());
+    let (print, quiet) = (print.into_js_value(), Object::create(io.unchecked_ref::<Object>()));
+    for method in ["print"].into_iter().chain(merges.then_some("complain")) {
+        // Setting a property of a new object cannot fail.
+        let _ = Reflect::set(&quiet, &method.into(), &print);
+    }
     (run_command(command, quiet.unchecked_into()).await, output.take())
 }
 
@@ -141,8 +213,40 @@ mod tests {
     fn lines_are_split_outside_of_quotes() {
         let split = |line| Pipeline::split(line).map(|found| (found.commands, found.target));
         assert_eq!(split("get a|grep 'b|c' > d"), Some((vec!["get a", "grep 'b|c'"], Some("d"))));
-        for line in ["put a '>'", "a # |", r"a \| b", "a || b", "a >> b", "a 2> b", "a > b | c"] {
+        for line in ["put a '>'", "a # |", r"a \| b", "a || b", "a >>> b", "a 2> b", "a > b | c"] {
             assert_eq!(split(line), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn errors_go_where_the_output_goes_at_that_point() {
+        for (line, merges) in
+            [("a 2>&1|b", true), ("a >> f 2>&1", true), ("a 2>&1 > f", false), ("a 2>&1", false)]
+        {
+            assert_eq!(Pipeline::split(line).unwrap().command(0), ("a", merges), "{line}");
+        }
+        assert_eq!(Pipeline::split("a | b > f 2>&1").unwrap().command(0), ("a", false));
+        assert_eq!([Pipeline::split("a 2>&2"), Pipeline::split("a ' 2>&1'")], [None, None]);
+    }
+
+    #[test]
+    fn files_are_replaced_or_extended() {
+        let tee = |line| match Stage::parse(line, false).unwrap() {
+            Stage::Tee(target) => target,
+            _ => panic!("{line} is not tee"),
+        };
+        for (target, contents) in [
+            (Target::parse("> /f").unwrap(), "a"),
+            (Target::parse(">/f 2>&1").unwrap(), "aa"),
+            (tee("sudo tee -a /f"), "aaa"),
+            (tee("tee /f"), "a"),
+            (Target::parse("/f").unwrap(), "a"),
+        ] {
+            target.write("a").unwrap();
+            assert_eq!(files::with(|files| files.get("/f")).unwrap(), contents);
+        }
+        for line in ["tee", "tee /a /b", "tee /opt", "tee /etc/kubernetes/manifests/etcd.yaml"] {
+            assert!(Stage::parse(line, false).is_err(), "{line}");
         }
     }
 

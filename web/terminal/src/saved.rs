@@ -1,14 +1,17 @@
-//! Keeps the terminal's files in the tab's session storage, so that a lesson goes on after a
-//! reload.
+//! Keeps the terminal's files and its working directory in the tab's session storage, so that a
+//! lesson goes on after a reload.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use wasm_bindgen::prelude::*;
 
-use crate::files::Files;
+use crate::files::{self, Files};
 
 /// The first line of the saved text if a file is missing in it. A task then begins again.
 const PARTIAL: &str = "partial\n";
+
+/// The first word of the line with the working directory. It is not valid base64.
+const WORKING: &str = "cd";
 
 /// The most bytes of files that are kept. Browsers allow a site about 5 MB of text.
 const BYTES_MAX: usize = 2 << 20;
@@ -42,6 +45,7 @@ pub(crate) fn save(files: &Files) {
 }
 
 /// A line for each file that fits, the small ones first: its path and its content, in base64.
+/// The working directory follows.
 fn encode(files: &Files) -> String {
     let (mut all, mut bytes): (Vec<_>, _) = (files.iter().collect(), 0);
     all.sort_by_key(|(_, content)| content.len());
@@ -50,13 +54,17 @@ fn encode(files: &Files) -> String {
         bytes <= BYTES_MAX
     });
     let line = |(path, content)| [STANDARD.encode(path), STANDARD.encode(content)].join(" ");
-    let lines = Vec::from_iter(fitting.map(line));
+    let mut lines = Vec::from_iter(fitting.map(line));
+    lines.push([WORKING, &STANDARD.encode(files::working_directory())].join(" "));
     [if bytes > BYTES_MAX { PARTIAL } else { "" }, &lines.join("\n")].concat()
 }
 
 fn decode(text: &str, files: &mut Files) {
     for (path, content) in text.lines().filter_map(|line| line.split_once(' ')) {
-        if let (Ok(path), Ok(content)) = (STANDARD.decode(path), STANDARD.decode(content)) {
+        let Ok(content) = STANDARD.decode(content) else { continue };
+        if path == WORKING {
+            files::enter(&String::from_utf8_lossy(&content));
+        } else if let Ok(path) = STANDARD.decode(path) {
             files.write(&String::from_utf8_lossy(&path), content);
         }
     }
@@ -65,6 +73,15 @@ fn decode(text: &str, files: &mut Files) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_working_directory_comes_back() {
+        files::enter("/a b");
+        let text = encode(&Files::default());
+        files::enter(files::HOME);
+        decode(&text, &mut Files::default());
+        assert_eq!(files::enter(files::HOME), "/a b");
+    }
 
     #[test]
     fn the_files_that_fit_come_back() {

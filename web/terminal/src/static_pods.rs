@@ -23,9 +23,9 @@ pub(crate) fn report(files: &Files) -> String {
     etcd_directory(files).and_then(|_| api_server(files)).err().unwrap_or_else(|| RUNNING.into())
 }
 
-/// Fails with the reason if the API server would not run.
-pub(crate) fn api_server(files: &Files) -> Result<(), String> {
-    working_pod(files, API_SERVER_MANIFEST, include_str!("kube-apiserver.yaml")).map(drop)
+/// The pod of the API server. The error says why it would not run.
+pub(crate) fn api_server(files: &Files) -> Result<Value, String> {
+    working_pod(files, API_SERVER_MANIFEST, include_str!("kube-apiserver.yaml"))
 }
 
 /// Reads a manifest, which has to keep the settings of the `first` one, except for `--data-dir`.

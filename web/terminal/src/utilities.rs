@@ -76,6 +76,10 @@ pub(crate) fn run(files: &mut Files, words: &[String]) -> Option<Result<Outcome,
         "systemctl" | "service" if has("kube-apiserver") || has("kube-apiserver.service") => {
             Err(format!("Unit kube-apiserver.service not found.\n{API_SERVER_HINT}"))
         }
+        "systemctl" | "service" if has("etcd") || has("etcd.service") => Err(format!(
+            "Unit etcd.service not found.\nHint: etcd is a static pod. It restarts when {MANIFEST} \
+             names a restored directory."
+        )),
         "systemctl" | "service" if has("restart") || has("start") => Ok(Outcome::RestartsKubelet),
         "systemctl" if has("daemon-reload") => Ok(nothing()),
         "alias" if rest == ["k=kubectl"] => Ok(nothing()),
@@ -246,6 +250,7 @@ mod tests {
         assert_eq!(run("watch a b"), None);
         let restart = run("systemctl restart kube-apiserver");
         assert!(restart.unwrap().unwrap_err().ends_with(API_SERVER_HINT));
+        assert!(run("service etcd restart").unwrap().unwrap_err().contains("static pod"));
         assert_eq!(
             run("fingerprint /var/lib/etcd/member/snap/db"),
             printed(&origins::fingerprint(b""))

@@ -158,8 +158,8 @@ fn no_shell(operator: char) -> String {
     let advice = match operator {
         '|' => "there are no pipes: write grep TEXT FILE, or run the first command alone",
         '>' => {
-            "output is redirected only in a cluster in this browser, and only in one form: end \
-             the line with ` > FILE`, with a space before it, and without `>>`, `&>` or `2>&1`"
+            "output is redirected only in a cluster in this browser: end the line with ` > FILE` \
+             or ` >> FILE`, with a space before it. For errors, only ` 2>&1` works"
         }
         '<' => {
             "no input is redirected: type a command's input after it, and give a <placeholder> \

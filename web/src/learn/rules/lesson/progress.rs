@@ -116,6 +116,8 @@ impl LessonProgress {
             return Err("The reload has started a new cluster");
         } else if last.get("troubled links") != "0" || last.get("frozen") != "0" {
             return Err("The reload has mended all links and resumed all members");
+        } else if last.get("cache") == "stale" {
+            return Err("The reload has discarded the API server’s old cache");
         } else if step.cluster == "leader down" {
             return Err("The reload has discarded the last election");
         }
@@ -285,6 +287,7 @@ until: leader != none
         for fault in ["troubled links", "frozen", "cluster id"] {
             assert!(after(&[(fault, "1")]).is_err(), "{fault}");
         }
+        assert!(after(&[("cache", "right")]).is_ok() && after(&[("cache", "stale")]).is_err());
         // Version 0.5.0 has saved no facts of the current step.
         let old = r#"{"current_step":0,"chosen":[],"after":[],"saved":[]}"#;
         let old: LessonProgress = serde_json::from_str(old).unwrap();
