@@ -754,7 +754,8 @@ export interface Client extends AsyncDisposable {
   /**
    * Finishes the writes that were called before, in their order, and then ends the members that `open`
    * has started. Reads, watches and locks that wait end at once. After eight seconds without an answer,
-   * the remaining writes fail, each with `notApplied`.
+   * the remaining writes fail. Those that were not sent have `notApplied: true`; the others may have been
+   * applied.
    *
    * It also resigns, aborts the signal of work under a lock, and releases that lock when the work has ended.
    * A lock whose work takes more than eight seconds for that is left to expire.
