@@ -27,7 +27,7 @@ export class Backlog {
   }
 
   /** Small writes are refused too, so that none goes ahead of a larger one that was refused. */
-  checkRoom() {
+  checkCapacity() {
     if (!this.#isInteractive || this.#bytes < BYTES_MAX) return;
     const text = `kvorum: ${BYTES_MAX >> 20} MiB of writes wait for the server; write again when they are sent`;
     throw withOutcome(new EtcdError(Code.ResourceExhausted, text, { kind: 'BacklogFull' }), true);
@@ -42,7 +42,7 @@ export class Backlog {
   }
 
   /** @param {import('./write.js').Write} write @param {number} now */
-  noteAnswer({ madeAt, hasWaited, conflictsWithAll }, now) {
+  recordAnswer({ madeAt, hasWaited, conflictsWithAll }, now) {
     const answers = this.#answers;
     if (now - answers.to > LAG_MS / 2) answers.from = now;
     answers.to = now;

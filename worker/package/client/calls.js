@@ -26,7 +26,7 @@ export class Calls {
   #owner;
   #state;
 
-  /** @param {import('./way.js').Way | Users} way @param {import('./time.js').Time} time */
+  /** @param {import('./transport.js').Transport | Users} way @param {import('./time.js').Time} time */
   static on(way, time) {
     if (way instanceof Users) return new Calls(way, '');
     const { guest } = way.capabilities;

@@ -13,7 +13,7 @@ import { Retries, isRoutine, routine } from './retries.js';
 import { REAL_TIME } from './time.js';
 
 /**
- * @typedef {import('./way.js').Way} Way
+ * @typedef {import('./transport.js').Transport} Transport
  * @typedef {{ wall: number, steady: number }} Instant
  *
  * @typedef {object} Call
@@ -21,14 +21,14 @@ import { REAL_TIME } from './time.js';
  * @property {string} path
  * @property {string} body
  * @property {Instant} from the time of the call; if it `persists`, that of its first sending
- * @property {number} patienceMs the time from then on after which it fails
+ * @property {number} timeoutMs the time from then on after which it fails
  * @property {boolean} persists whether it is a write that outlasts any outage until it is sent
  * @property {number} [until] is set once the call has been sent
  * @property {boolean} [isCopy] whether it has been sent more than once
  * @property {boolean} [paced] whether it is part of a backlog, which waits for its token's rate
  * @property {(outcome: unknown) => void} resolve
  *
- * @typedef {import('./way.js').Heard & { path: string, body: string, isCreated?: boolean }} Stream
+ * @typedef {import('./transport.js').StreamListener & { path: string, body: string, isCreated?: boolean }} Stream
  * @typedef {{ session: string, now: number, endsAt: number, user: string, pieces: boolean, upload?: { id: number, offset: number }, receiptMs: number, rate?: number }} Greeting
  */
 
@@ -57,7 +57,7 @@ const since = ({ wall, steady }) => Math.max(Date.now() - wall, REAL_TIME.now() 
 const unavailable = (text, unsent = false) =>
   new EtcdError(Code.Unavailable, `kvorum: ${text}`, { unsent });
 
-/** @implements {Way} */
+/** @implements {Transport} */
 export class Channel {
   #http;
   #gateway;
@@ -74,7 +74,7 @@ export class Channel {
   #user;
   /** Why there is no socket. */
   #cause = '';
-  /** @type {ReturnType<Way['stream']> | undefined} */
+  /** @type {ReturnType<Transport['stream']> | undefined} */
   #socket;
   /** @type {Greeting & { at: Instant, lead: number, assembly: Assembly } | undefined} Set while the socket is ready. `lead` is that of the store's clock. */
   #greeting;
@@ -101,10 +101,10 @@ export class Channel {
   #progressAt = instant();
   /** The time of the last piece, or of a renewal that was given up. */
   #busyAt = -Infinity;
-  #saidAt = -Infinity;
+  #sentAt = -Infinity;
 
   /**
-   * @param {Way} http
+   * @param {Transport} http
    * @param {{ offersSocket?: boolean }} gateway what the last response by HTTP has said
    * @param {object} settings
    * @param {boolean} settings.isOn whether to try the socket before a response has offered it
@@ -123,7 +123,7 @@ export class Channel {
     return this.#http.url;
   }
 
-  /** @returns {import('./way.js').Capabilities} */
+  /** @returns {import('./transport.js').Capabilities} */
   get capabilities() {
     return {
       isStore: this.#session !== undefined || this.#http.capabilities.isStore,
@@ -136,7 +136,7 @@ export class Channel {
     return Boolean(this.#gateway.offersSocket) && REAL_TIME.now() - this.#fellBackAt > FALLBACK_MS;
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   async call(path, request, signal, _, write) {
     this.#isOn = this.#usesSocket;
     // A lease could end while its renewal waits behind a transfer.
@@ -145,7 +145,7 @@ export class Channel {
     const id = ++this.#lastId;
     const body = quoted(request);
     const persists = this.#isInteractive && Boolean(write);
-    const patienceMs = persists ? Infinity : DEADLINE_MS;
+    const timeoutMs = persists ? Infinity : DEADLINE_MS;
     const abort = () => {
       if (path === KEEP_ALIVE) this.#busyAt = REAL_TIME.now();
       if (this.#calls.has(id)) this.#settle(id, Promise.reject(signal?.reason));
@@ -153,19 +153,19 @@ export class Channel {
     signal?.addEventListener('abort', abort);
     if (write) write.withdraw = () => this.#withdraw(id);
     return new Promise((resolve) => {
-      this.#calls.set(id, { id, path, body, from: instant(), patienceMs, persists, resolve });
+      this.#calls.set(id, { id, path, body, from: instant(), timeoutMs, persists, resolve });
       this.#queue(id, path);
     }).finally(() => signal?.removeEventListener('abort', abort));
   }
 
-  /** @type {Way['stream']} */
-  stream(path, request, heard) {
+  /** @type {Transport['stream']} */
+  stream(path, request, listener) {
     const body = JSON.stringify(request);
     this.#isOn = this.#usesSocket;
     if (!this.#isOn || (path !== WATCH && path !== PRESENT) || body.length > REQUEST_BYTES / 2)
-      return this.#http.stream(path, request, heard);
+      return this.#http.stream(path, request, listener);
     const id = ++this.#lastId;
-    this.#streams.set(id, { ...heard, path, body: JSON.stringify(body) });
+    this.#streams.set(id, { ...listener, path, body: JSON.stringify(body) });
     this.#queue(id, path);
     return {
       end: () => {
@@ -238,20 +238,20 @@ export class Channel {
       const fitting = requests
         .slice(0, WINDOW)
         .filter(({ length }) => (bytes += length) < MESSAGE_BYTES);
-      this.#say(`[${requests.splice(0, fitting.length || 1)}]`);
+      this.#send(`[${requests.splice(0, fitting.length || 1)}]`);
     }
   }
 
   /** @param {string} message */
-  #say(message) {
-    this.#saidAt = REAL_TIME.now();
+  #send(message) {
+    this.#sentAt = REAL_TIME.now();
     const greeting = /** @type {Greeting} */ (this.#greeting);
     const { id = 0, offset = 0 } = greeting.upload ?? {};
     // A large request is alone in its message, and begins with what is the same in each copy.
     const isBegun = offset > MESSAGE_BYTES && offset < (this.#calls.get(id)?.body.length ?? 0);
     const from = isBegun && message.startsWith(`[{"id":${id},`) ? offset : 0;
     for (const text of greeting.pieces ? piecesOf(message, from) : [message]) {
-      if (text !== message) [this.#busyAt, greeting.upload] = [this.#saidAt, undefined];
+      if (text !== message) [this.#busyAt, greeting.upload] = [this.#sentAt, undefined];
       this.#socket?.say?.(text);
     }
   }
@@ -291,7 +291,7 @@ export class Channel {
           if (call.persists && writes >= rate / 2) break;
           count(call);
           this.#inFlight.add(call);
-          if (call.patienceMs === Infinity) [call.from, call.patienceMs] = [instant(), receiptMs];
+          if (call.timeoutMs === Infinity) [call.from, call.timeoutMs] = [instant(), receiptMs];
           call.isCopy = call.until !== undefined;
           call.until ??= Math.floor(REAL_TIME.now() + lead + this.#leftMs(call));
           call.paced ||= this.#isInteractive || isBacklog;
@@ -304,8 +304,8 @@ export class Channel {
   }
 
   /** The time until a call fails. @param {Call} call */
-  #leftMs({ from, patienceMs }) {
-    return Math.max(patienceMs - since(from), DEADLINE_MS - since(this.#progressAt));
+  #leftMs({ from, timeoutMs }) {
+    return Math.max(timeoutMs - since(from), DEADLINE_MS - since(this.#progressAt));
   }
 
   #connect() {
@@ -314,27 +314,27 @@ export class Channel {
       CHANNEL,
       { session: this.#id, pieces: true },
       {
-        hear: (message) => socket === this.#socket && this.#hear(message),
-        lost: (error) => socket === this.#socket && this.#lost(error),
+        hear: (message) => socket === this.#socket && this.#onMessage(message),
+        lost: (error) => socket === this.#socket && this.#onSocketLost(error),
       },
     );
     this.#socket = socket;
   }
 
   /** @param {any} message a text if it is a piece @returns {void} */
-  #hear(message) {
+  #onMessage(message) {
     const greeting = this.#greeting;
     this.#silence.checks = 0;
-    if (!greeting) return this.#greet(message);
+    if (!greeting) return this.#onGreeting(message);
     const isPiece = typeof message === 'string';
     if (isPiece || message.length === 0)
       [this.#progressAt, this.#busyAt] = [instant(), REAL_TIME.now()];
     const isAwaited = isPiece || this.#calls.size > 0;
-    if (isAwaited && REAL_TIME.now() - this.#saidAt > BUSY_MS) this.#say(RECEIVING);
+    if (isAwaited && REAL_TIME.now() - this.#sentAt > BUSY_MS) this.#send(RECEIVING);
     if (isPiece) {
       const whole = greeting.assembly.add(message);
       if (whole) this.#flushSoon();
-      return whole ? this.#hear(JSON.parse(whole).result) : undefined;
+      return whole ? this.#onMessage(JSON.parse(whole).result) : undefined;
     }
     for (const { id, answer, error, now, progress, clusterId, rewatch, session } of message) {
       const failure = error && new EtcdError(error.code, error.message);
@@ -363,7 +363,7 @@ export class Channel {
   }
 
   /** @param {Greeting} greeting */
-  #greet(greeting) {
+  #onGreeting(greeting) {
     const { session, user, upload, now, receiptMs } = greeting;
     if (!receiptMs) {
       const text = 'kvorum: this store runs a release before 0.5.0: redeploy its Worker';
@@ -378,7 +378,7 @@ export class Channel {
     for (const call of this.#calls.values()) {
       if (!isCutOff || call.id < upload.id || call.isCopy) continue;
       call.until = undefined;
-      if (call.persists) call.patienceMs = Infinity;
+      if (call.persists) call.timeoutMs = Infinity;
     }
     this.#expire();
     for (const call of [...this.#calls.values()].filter(mayBeApplied)) {
@@ -396,7 +396,7 @@ export class Channel {
   }
 
   /** @param {any} error has `status` if the socket has not opened, but a request was answered */
-  #lost(error) {
+  #onSocketLost(error) {
     const { code, status } = error;
     const wasReady = Boolean(this.#greeting);
     if (wasReady && isKind(error, 'TokenExpired')) {
@@ -475,7 +475,7 @@ export class Channel {
     if (this.#calls.size > 0) {
       if (this.#socket && ++this.#silence.checks > this.#silence.limit) {
         this.#silence.limit = Math.min(2 * this.#silence.limit, DEADLINE_MS / CHECK_MS);
-        this.#lost(unavailable('the connection has gone silent'));
+        this.#onSocketLost(unavailable('the connection has gone silent'));
       }
       this.#flushSoon();
     } else if (this.#streams.size === 0 && !globalThis.document) {
@@ -486,10 +486,10 @@ export class Channel {
 
   #expire() {
     for (const call of this.#calls.values()) {
-      if (call.patienceMs === Infinity || this.#leftMs(call) > 0) continue;
+      if (call.timeoutMs === Infinity || this.#leftMs(call) > 0) continue;
       this.#fail(
         call,
-        unavailable(`the store has not answered within ${call.patienceMs / 1000} s${this.#cause}`),
+        unavailable(`the store has not answered within ${call.timeoutMs / 1000} s${this.#cause}`),
       );
     }
   }

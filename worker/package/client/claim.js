@@ -21,7 +21,7 @@ const POLL_MS = 1000;
 /**
  * @typedef {import('../index.js').Client} Client
  * @typedef {import('../index.js').Data} Data
- * @typedef {{ key: string, revision: number, lease: any }} Place a key in the queue
+ * @typedef {{ key: string, revision: number, lease: any }} QueuedKey a key in the queue
  *
  * @typedef {object} Parts
  * @property {Client} etcd its calls end when the client closes
@@ -47,8 +47,8 @@ export class Claim {
   onClose = () => {};
   #parts;
   #name;
-  /** @type {Place | undefined} */
-  #place;
+  /** @type {QueuedKey | undefined} */
+  #queuedKey;
   /** @type {any} The lease of the last attempt to enter the queue. */
   #lease;
   #stop = new AbortController();
@@ -74,8 +74,8 @@ export class Claim {
     return this.#stop.signal;
   }
 
-  get place() {
-    return /** @type {Place} */ (this.#place);
+  get queuedKey() {
+    return /** @type {QueuedKey} */ (this.#queuedKey);
   }
 
   /**
@@ -90,9 +90,9 @@ export class Claim {
     const signal = anySignal([given, this.signal]);
     try {
       const enter = () => this.#enter(value, ttl, signal, waits);
-      this.#place = await repeat(enter, time, { signal });
-      if (!this.#place) return false;
-      const { revision, lease } = this.#place;
+      this.#queuedKey = await repeat(enter, time, { signal });
+      if (!this.#queuedKey) return false;
+      const { revision, lease } = this.#queuedKey;
       const either = anySignal([signal, lease.signal]);
       if (waits)
         await whileLeased(() => firstOf(etcd, `${this.#name}/`, revision, either), either, time);
@@ -108,10 +108,10 @@ export class Claim {
   /** Watches for the loss of the lock, until it is released. */
   guard() {
     const { etcd, time, userChanged } = this.#parts;
-    const { signal } = this.place.lease;
+    const { signal } = this.queuedKey.lease;
     signal.addEventListener('abort', () => this.lose(signal.reason.message, signal.reason));
     userChanged?.addEventListener('abort', this.#onUserChange);
-    keyDeleted(etcd, this.place, time).then(
+    keyDeleted(etcd, this.queuedKey, time).then(
       () => this.lose('its key was deleted'),
       (error) =>
         isKind(error, 'StoreRestored', 'StoreDeleted')
@@ -134,7 +134,7 @@ export class Claim {
   async confirm() {
     if (this.state === 'lost') return;
     const { outlasting, time } = this.#parts;
-    const { key, revision, lease } = this.place;
+    const { key, revision, lease } = this.queuedKey;
     const isInTime = time.now() < Lease.deadlineOf(lease);
     this.state = 'ended';
     const done = new AbortController();
@@ -177,7 +177,7 @@ export class Claim {
   /** Reads the key now and then, for a server or a proxy that refuses the watch. */
   async #poll() {
     const { etcd, time } = this.#parts;
-    const { key, revision } = this.place;
+    const { key, revision } = this.queuedKey;
     const { signal } = this;
     while (!signal.aborted) {
       const answer = await etcd.get(key, { keysOnly: true, signal }).catch(() => {});
@@ -199,7 +199,7 @@ export class Claim {
    * @param {number} ttl
    * @param {AbortSignal} signal
    * @param {boolean} waits otherwise it enters only an empty queue
-   * @returns {Promise<Place | undefined>}
+   * @returns {Promise<QueuedKey | undefined>}
    */
   async #enter(value, ttl, signal, waits) {
     const { etcd, outlasting, time } = this.#parts;

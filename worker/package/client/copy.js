@@ -27,12 +27,12 @@ const FINAL = [Code.Aborted, Code.DataLoss];
 /**
  * Tells each change of the connection, until the signal is aborted. `shown` hides a move to another tab.
  *
- * @param {Pick<import('./way.js').Way, 'stream'>} way
+ * @param {Pick<import('./transport.js').Transport, 'stream'>} transport
  * @param {import('./time.js').Time} time
  * @param {AbortSignal | undefined} signal
- * @param {(shown: Contact, actual: Contact) => void} tell
+ * @param {(shown: Contact, actual: Contact) => void} listener
  */
-export function watchContact(way, time, signal, tell) {
+export function watchContact(transport, time, signal, listener) {
   /** @type {{ end(): unknown } | undefined} */
   let stream;
   /** @type {Contact} */
@@ -46,7 +46,7 @@ export function watchContact(way, time, signal, tell) {
   const change = (/** @type {Contact} */ next) => {
     contact = next;
     if (next.state !== 'connecting' && next.state !== 'catching-up') endMove();
-    tell(moveTimer ? { state: 'connected' } : contact, contact);
+    listener(moveTimer ? { state: 'connected' } : contact, contact);
   };
   const lost = (/** @type {any} */ error) => {
     const { code, message } = error;
@@ -66,7 +66,8 @@ export function watchContact(way, time, signal, tell) {
   };
   function open() {
     // A tab of 0.5.0 sends the states only on this request.
-    if (!signal?.aborted) stream = way.stream(CONTACT, { hasStates: true }, { hear: change, lost });
+    if (!signal?.aborted)
+      stream = transport.stream(CONTACT, { hasStates: true }, { hear: change, lost });
   }
   signal?.addEventListener('abort', () => {
     endMove();
@@ -78,16 +79,16 @@ export function watchContact(way, time, signal, tell) {
 /** Lets the writes of an interactive guest wait while it is not connected, as reach.js does for a server. */
 export class GuestReach {
   pauseMs = 0;
-  #way;
+  #transport;
   /** @type {Contact} */
   #contact = { state: 'connecting' };
   /** @type {Set<(value?: unknown) => void>} */
   #waiters = new Set();
 
-  /** @param {import('./way.js').Way} way @param {import('./time.js').Time} time */
-  constructor(way, time) {
-    this.#way = way;
-    watchContact(way, time, undefined, (_, contact) => {
+  /** @param {import('./transport.js').Transport} transport @param {import('./time.js').Time} time */
+  constructor(transport, time) {
+    this.#transport = transport;
+    watchContact(transport, time, undefined, (_, contact) => {
       this.#contact = contact;
       if (!this.isInDoubt || contact.end) for (const wake of this.#waiters) wake();
     });
@@ -98,9 +99,9 @@ export class GuestReach {
     return (state !== 'connected' && !isLagging) || Boolean(isInDoubt);
   }
 
-  noteFailure() {}
+  recordFailure() {}
 
-  noteWrite() {}
+  recordWrite() {}
 
   /** Resolves when the guest is connected, and rejects if it never will be. @param {AbortSignal} [signal] */
   async check(signal) {
@@ -114,10 +115,10 @@ export class GuestReach {
     /** @type {(value?: unknown) => void} */
     let wake;
     const woken = new Promise((resolve) => this.#waiters.add((wake = resolve)));
-    this.#way.hold(1);
+    this.#transport.hold(1);
     return abortable(woken, signal).finally(() => {
       this.#waiters.delete(wake);
-      this.#way.hold(-1);
+      this.#transport.hold(-1);
     });
   }
 }

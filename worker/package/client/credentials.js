@@ -13,7 +13,7 @@ import { REAL_TIME } from './time.js';
  */
 
 /** The time after which a function that has not returned a token is called again. */
-const PATIENCE_MS = 10_000;
+const TOKEN_TIMEOUT_MS = 10_000;
 const TOKEN = /^[!-~]+$/;
 /** The time for which the token that has shown a new user serves that user's first request. */
 const FRESH_MS = 1000;
@@ -23,7 +23,7 @@ export const loggedOut = () =>
   new EtcdError(Code.Unauthenticated, 'kvorum: the user has logged out', { kind: 'LoggedOut' });
 
 /**
- * @param {import('./way.js').Way} transport
+ * @param {import('./transport.js').Transport} transport
  * @param {{ user: string, password: string }} login
  * @returns {Credentials}
  */
@@ -75,7 +75,7 @@ export function sameUser(source, first, ended, onOtherUser, onLogin) {
   let freshUntil = first ? REAL_TIME.now() + FRESH_MS : -Infinity;
   return async () => {
     ended.throwIfAborted();
-    const token = REAL_TIME.now() < freshUntil ? first : await abortable(ask(source), ended);
+    const token = REAL_TIME.now() < freshUntil ? first : await abortable(callSource(source), ended);
     const found = identityInToken(token);
     freshUntil = -Infinity;
     identity ??= found;
@@ -90,10 +90,10 @@ export function sameUser(source, first, ended, onOtherUser, onLogin) {
 }
 
 /** @param {import('../index.js').SessionTokenSource} source */
-async function ask(source) {
+async function callSource(source) {
   const late = new AbortController();
-  const timeout = () => late.abort(new Error(`no result within ${PATIENCE_MS / 1000} s`));
-  const timer = REAL_TIME.setTimeout(timeout, PATIENCE_MS);
+  const timeout = () => late.abort(new Error(`no result within ${TOKEN_TIMEOUT_MS / 1000} s`));
+  const timer = REAL_TIME.setTimeout(timeout, TOKEN_TIMEOUT_MS);
   timer.unref?.();
   try {
     return await abortable(Promise.resolve(source()), late.signal);

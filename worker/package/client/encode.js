@@ -33,8 +33,8 @@ export const METHODS = {
 /**
  * @param {import('./request.js').Method} method
  * @param {Request} request
- * @param {import('./way.js').Capabilities['takesProtobuf']} takesProtobuf
- * @returns {import('./way.js').Encoded}
+ * @param {import('./transport.js').Capabilities['takesProtobuf']} takesProtobuf
+ * @returns {import('./transport.js').Encoded}
  */
 export function encode(method, request, takesProtobuf) {
   const { path, grpc, write } = METHODS[method];

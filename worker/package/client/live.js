@@ -109,7 +109,7 @@ export class Live {
   #readMs = READ_MS;
   /** @type {Overlay | undefined} */
   #overlay;
-  #notedWrites = 0;
+  #recentWrites = 0;
   #wasDropped = false;
   #status = UNREPORTED;
   #isWatching = false;
@@ -280,7 +280,7 @@ export class Live {
       try {
         signal.throwIfAborted();
         if (!this.#overlay && (this.#options.optimistic || this.#options.onStatus)) {
-          this.#overlay = new Overlay(calls, range(), (isCall) => this.#noteWrite(isCall));
+          this.#overlay = new Overlay(calls, range(), (isCall) => this.#onWrite(isCall));
           this.#showWrites(false);
         }
         const dropAnswered = this.#overlay?.beforeRead();
@@ -409,15 +409,15 @@ export class Live {
   }
 
   /** @param {boolean} isCall whether the application is in its call of `put` or `delete` */
-  #noteWrite(isCall) {
-    if (this.#notedWrites++ === 0) {
+  #onWrite(isCall) {
+    if (this.#recentWrites++ === 0) {
       queueMicrotask(() => {
-        const isDue = this.#notedWrites > PROMPT_WRITES;
-        this.#notedWrites = 0;
+        const isDue = this.#recentWrites > PROMPT_WRITES;
+        this.#recentWrites = 0;
         if (isDue) this.#showWrites(false);
       });
     }
-    if (this.#notedWrites <= PROMPT_WRITES) this.#showWrites(isCall);
+    if (this.#recentWrites <= PROMPT_WRITES) this.#showWrites(isCall);
   }
 
   /** @param {boolean} isCall */

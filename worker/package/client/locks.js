@@ -25,7 +25,7 @@ export async function runLocked(parts, name, work, options, waits) {
   const claim = new Claim(parts, name);
   if (!(await claim.take(options.value ?? '', options, waits))) return { acquired: false };
   claim.guard();
-  const run = async () => work({ key: claim.place.key, signal: claim.signal });
+  const run = async () => work({ key: claim.queuedKey.key, signal: claim.signal });
   const [outcome] = await Promise.allSettled([run()]);
   await claim.confirm();
   await claim.release();
@@ -66,7 +66,7 @@ class Leadership {
   constructor(etcd, claim) {
     this.#etcd = etcd;
     this.#claim = claim;
-    this.key = claim.place.key;
+    this.key = claim.queuedKey.key;
   }
 
   get signal() {
@@ -76,7 +76,7 @@ class Leadership {
   /** @param {Data} value @param {import('../index.js').CallOptions} options */
   async proclaim(value, options = {}) {
     const { signal } = checkOptions('proclaim', options);
-    const { key, revision, lease } = this.#claim.place;
+    const { key, revision, lease } = this.#claim.queuedKey;
     const { succeeded } = await this.#etcd.txn(
       { if: [{ key, createRevision: revision }], then: [{ put: [key, value, { lease }] }] },
       { signal },

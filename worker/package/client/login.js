@@ -1,4 +1,4 @@
-// Wraps a transport (the type `Way`), and gets a new token when one is refused. Clusters without users
+// Wraps a transport (the type `Transport`), and gets a new token when one is refused. Clusters without users
 // need no token, so a user logs in only when a call is refused for lack of a valid token.
 //
 //   call ──► send it ──► refused ──► get a token ──► send the same call again
@@ -14,7 +14,7 @@ import { Renewal } from './renewal.js';
 import { routine } from './retries.js';
 import { REAL_TIME } from './time.js';
 
-/** @typedef {import('./way.js').Way} Way */
+/** @typedef {import('./transport.js').Transport} Transport */
 /** @typedef {import('./credentials.js').Credentials} Credentials */
 
 /**
@@ -26,15 +26,15 @@ const REFUSED = ['InvalidAuthToken', 'TokenExpired', 'UserEmpty', 'AuthOldRevisi
 /** A stream ends when so many of a function's tokens in a row were refused, … */
 const REFUSED_TOKENS = 3;
 /** … for this long if one was ever accepted: the function's server may be restarting. */
-const PATIENCE_MS = 30_000;
+const REFUSAL_GRACE_MS = 30_000;
 
 /**
  * Adds a login or a token to a transport. Without either, returns the transport unchanged.
  *
- * @param {Way} transport
+ * @param {Transport} transport
  * @param {{ user: string, password: string } | undefined} user
  * @param {string} [token]
- * @returns {Way}
+ * @returns {Transport}
  */
 export const loggedIn = (transport, user, token) =>
   user || token !== undefined
@@ -44,14 +44,14 @@ export const loggedIn = (transport, user, token) =>
 /**
  * Lets a gateway get its bearer tokens from a function, if there is one.
  *
- * @param {Way & { useToken(token: string): void }} gateway
+ * @param {Transport & { useToken(token: string): void }} gateway
  * @param {(() => Promise<unknown>) | undefined} source
- * @returns {Way}
+ * @returns {Transport}
  */
 export const renewing = (gateway, source) =>
   source ? new Login(gateway, bearerOf(gateway, source), undefined) : gateway;
 
-/** @implements {Way} */
+/** @implements {Transport} */
 class Login {
   #transport;
   #credentials;
@@ -65,7 +65,7 @@ class Login {
   #repeated = 0;
 
   /**
-   * @param {Way} transport
+   * @param {Transport} transport
    * @param {Credentials | undefined} credentials
    * @param {string | undefined} token the initial token
    */
@@ -86,7 +86,7 @@ class Login {
     return mayOvertake ? { ...capabilities, order: undefined } : capabilities;
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   async call(path, request, signal, user, write) {
     if (this.#lacksToken) await abortable(this.#renew(this.#current), signal);
     const used = this.#current;
@@ -102,11 +102,11 @@ class Login {
         .then(() => this.#transport.call(path, request, signal, this.#userToken(user), write))
         .finally(() => (this.#repeated -= count));
     }
-    this.#noteAccepted();
+    this.#recordAccepted();
     return answer;
   }
 
-  /** @type {Way['stream']} */
+  /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }, user) {
     // The application checks its user again for each socket of a store.
     const asksFirst = path === CHANNEL && this.#credentials?.isBearer;
@@ -127,11 +127,11 @@ class Login {
       if (this.#current === used) this.#current = {};
       return lost(new EtcdError(Code.Unauthenticated, error.message));
     };
-    const heard = {
+    const listener = {
       hear: (/** @type {any} */ response) => {
         const reason = response.canceled && new EtcdError(Code.Canceled, response.cancel_reason);
         if (reason && this.#isRefusal(reason)) return refused(reason);
-        this.#noteAccepted();
+        this.#recordAccepted();
         return hear(response);
       },
       lost: (/** @type {Error} */ error) => {
@@ -140,7 +140,7 @@ class Login {
         return this.#isRefusal(error) ? refused(error) : lost(this.#notRefused(error));
       },
     };
-    const open = () => this.#transport.stream(path, request, heard, this.#userToken(user));
+    const open = () => this.#transport.stream(path, request, listener, this.#userToken(user));
     if (!this.#lacksToken) return open();
     let isOver = false;
     const opened = this.#renew(used).then(() => (isOver ? undefined : open()));
@@ -171,8 +171,8 @@ class Login {
   get #givesUp() {
     if (!this.#credentials?.isBearer) return false;
     const { count, since } = this.#unaccepted;
-    const isPatient = this.#wasAccepted && REAL_TIME.now() - since < PATIENCE_MS;
-    return count >= REFUSED_TOKENS && !isPatient;
+    const isInGracePeriod = this.#wasAccepted && REAL_TIME.now() - since < REFUSAL_GRACE_MS;
+    return count >= REFUSED_TOKENS && !isInGracePeriod;
   }
 
   /** @param {string | undefined} outer the token of a login that wraps this one */
@@ -195,7 +195,7 @@ class Login {
     return error;
   }
 
-  #noteAccepted() {
+  #recordAccepted() {
     this.#wasAccepted = true;
     this.#unaccepted.count = 0;
   }

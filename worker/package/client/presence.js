@@ -22,7 +22,7 @@ import { ttlField } from './ttl.js';
  *
  * @typedef {object} Parts what presence needs of a client
  * @property {import('../index.js').Client} etcd
- * @property {import('./way.js').Way} way
+ * @property {import('./transport.js').Transport} way
  * @property {import('./keys.js').Key} namespace
  * @property {import('./time.js').Time} time
  * @property {AbortSignal[]} closedBy
@@ -148,7 +148,7 @@ class Keeper {
     return TEMPORARY.includes(code) || (this.#hasArrived && PASSING.includes(code));
   }
 
-  #noteArrival() {
+  #onArrival() {
     this.#hasArrived = true;
     this.#retries.succeeded();
     this.#resolve();
@@ -166,7 +166,7 @@ class Keeper {
       const hide = () =>
         lost(routine(new EtcdError(Code.Unavailable, 'the page is no longer shown')));
       globalThis.document?.defaultView?.addEventListener('pagehide', hide, ended);
-      stream = this.#parts.way.stream(PRESENT, request, { hear: () => this.#noteArrival(), lost });
+      stream = this.#parts.way.stream(PRESENT, request, { hear: () => this.#onArrival(), lost });
     });
     await abortable(isLost, this.signal).finally(() => {
       ended.abort();
@@ -197,7 +197,7 @@ class Keeper {
         // A lease that was only presumed lost has kept the key until now.
         if (this.#lastLease !== lease.id) this.#unlockLast?.();
         [this.#lastLease, this.#unlockLast] = [lease.id, unlock];
-        this.#noteArrival();
+        this.#onArrival();
         // This also returns after a compaction.
         await deleted(etcd, this.#key, revision, signal);
         await this.#pause();

@@ -18,7 +18,7 @@ export const BEAT_MS = 15_000;
 const SILENT_BEATS = 3;
 
 export class Pulse {
-  #whenSilent;
+  #onSilence;
   /** @type {(() => void) | undefined} Set once the server has promised signs of life. */
   #ping;
   #checkOf;
@@ -29,12 +29,12 @@ export class Pulse {
   #timer;
 
   /**
-   * @param {(error: Error) => void} whenSilent is called at most once, and not after `stop`
+   * @param {(error: Error) => void} onSilence is called at most once, and not after `stop`
    * @param {() => (() => Promise<boolean>) | undefined} [checkOf] returns the read for a server that promises nothing
    */
-  constructor(whenSilent, checkOf) {
+  constructor(onSilence, checkOf) {
     this.#checkOf = checkOf;
-    this.#whenSilent = whenSilent;
+    this.#onSilence = onSilence;
     this.#schedule();
   }
 
@@ -66,7 +66,7 @@ export class Pulse {
   #beat() {
     this.#silentBeats += 1;
     if (this.#silentBeats === SILENT_BEATS) {
-      this.#whenSilent(new Error('the connection has gone silent'));
+      this.#onSilence(new Error('the connection has gone silent'));
       return;
     }
     this.#schedule();

@@ -18,7 +18,7 @@ const isOutage = (error) => error?.code === Code.Unavailable || isKind(error, 'P
 const isOverload = (error) => isKind(error, 'Overloaded');
 
 export class Reach {
-  #way;
+  #transport;
   #time;
   #hasFailed = false;
   /** The last pause for an overloaded server. */
@@ -26,15 +26,15 @@ export class Reach {
   /** @type {Promise<void> | undefined} */
   #probe;
 
-  /** @param {import('./way.js').Way} way @param {import('./time.js').Time} time */
-  constructor(way, time) {
-    this.#way = way;
+  /** @param {import('./transport.js').Transport} transport @param {import('./time.js').Time} time */
+  constructor(transport, time) {
+    this.#transport = transport;
     this.#time = time;
   }
 
   get isInDoubt() {
     return (
-      this.#way.capabilities.order !== 'serial' &&
+      this.#transport.capabilities.order !== 'serial' &&
       (this.#hasFailed || globalThis.navigator?.onLine === false)
     );
   }
@@ -45,7 +45,7 @@ export class Reach {
   }
 
   /** @param {any} error of any call */
-  noteFailure(error) {
+  recordFailure(error) {
     this.#hasFailed ||= isOutage(error) || isOverload(error);
     if (!isOverload(error) || this.pauseMs > 0) return;
     const now = this.#time.now();
@@ -55,7 +55,7 @@ export class Reach {
   }
 
   /** Notes that the server has taken a write, after which the pauses begin anew. */
-  noteWrite() {
+  recordWrite() {
     this.#pause = NO_PAUSE;
   }
 
@@ -68,9 +68,9 @@ export class Reach {
   async #read() {
     try {
       const request = { key: 'AA==', count_only: true };
-      await this.#way.call('/v3/kv/range', request, AbortSignal.timeout(PROBE_MS));
+      await this.#transport.call('/v3/kv/range', request, AbortSignal.timeout(PROBE_MS));
     } catch (error) {
-      this.noteFailure(error);
+      this.recordFailure(error);
       if (isOutage(error) || isOverload(error) || !(error instanceof EtcdError))
         throw new EtcdError(Code.Unavailable, `${error}`, {
           unsent: true,

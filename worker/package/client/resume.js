@@ -61,7 +61,7 @@ export async function acquire(parts, name, options, waits) {
   const { etcd, time } = parts;
   const claim = new Claim(parts, name);
   if (!(await claim.take(options.value ?? '', options, waits))) return null;
-  const { lease } = claim.place;
+  const { lease } = claim.queuedKey;
   try {
     // The wait may have used up a part of the lease's time.
     if (waits) await renewLock(etcd, name, lease.id, options, time);
@@ -70,7 +70,7 @@ export async function acquire(parts, name, options, waits) {
     throw error;
   }
   await claim.handOver();
-  return lockOf(etcd, claim.place, { ID: lease.id, TTL: lease.ttl }, time);
+  return lockOf(etcd, claim.queuedKey, { ID: lease.id, TTL: lease.ttl }, time);
 }
 
 /**
@@ -100,13 +100,13 @@ export async function resumeLock(etcd, name, id, options, time) {
     throw new EtcdError(Code.NotFound, `kvorum: ${id} does not hold the lock ${name}`, {
       kind: 'LockLost',
     });
-  const place = { key: holder.key, revision: holder.createRevision };
-  return lockOf(etcd, place, await renewLock(etcd, name, id, options, time), time);
+  const queuedKey = { key: holder.key, revision: holder.createRevision };
+  return lockOf(etcd, queuedKey, await renewLock(etcd, name, id, options, time), time);
 }
 
 /**
  * @param {Client} etcd
- * @param {{ key: string, revision: number }} place
+ * @param {{ key: string, revision: number }} queuedKey
  * @param {{ ID: string, TTL: unknown }} granted
  * @param {Time} time
  * @returns {import('../index.js').Lock}

@@ -33,11 +33,11 @@ import { SOCKET, Write } from './write.js';
  * @property {boolean} [coalesce]
  * @property {boolean} [isIncrement] the request is then an `Increment`
  *
- * @typedef {(write: Write, answer?: unknown) => void} View hears of a write at its call, and when it has left
+ * @typedef {(write: Write, answer?: unknown) => void} WriteListener hears of a write at its call, and when it has left
  */
 
 /** How long a call is tried again while nobody takes it. */
-const PATIENCE_MS = 5000;
+const RETRY_TIMEOUT_MS = 5000;
 /** The calls that wait for other clients. */
 const WAITING_PATHS = ['/v3/lock/lock', '/v3/election/campaign'];
 /** The way out for a full directory of `open`, which has no operator. */
@@ -62,8 +62,8 @@ export class Session {
   #time;
   /** @type {WriteQueue<Write>} */
   #queue = new WriteQueue();
-  /** @type {Set<View>} */
-  #views = new Set();
+  /** @type {Set<WriteListener>} */
+  #listeners = new Set();
   /** @type {{ isStore?: boolean, counts?: boolean }} Whether the server takes a `ttl`, and increments. */
   #host = {};
   #backlog;
@@ -74,7 +74,7 @@ export class Session {
   #author;
 
   /**
-   * @param {import('./way.js').Way} way
+   * @param {import('./transport.js').Transport} way
    * @param {import('./time.js').Time} time
    * @param {AbortSignal} [ended] is aborted when its user is no longer that of the client
    */
@@ -87,7 +87,7 @@ export class Session {
     this.#reach = isInteractive ? new (guest ? GuestReach : Reach)(way, time) : undefined;
     this.#backlog =
       way.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
-    if (guest) watchContact(way, time, undefined, (_, { user }) => this.#noteAuthor(user));
+    if (guest) watchContact(way, time, undefined, (_, { user }) => this.#recordAuthor(user));
   }
 
   /**
@@ -101,12 +101,12 @@ export class Session {
     const { method, path = '', request, isRead } = call;
     if (this.#closingError && !outlastsClosing)
       return Promise.reject(withOutcome(this.#closingError, true));
-    if (isRead && outlastsClosing) return this.#ask(call);
-    if (isRead || WAITING_PATHS.includes(path)) return this.#interruptible(this.#ask(call));
+    if (isRead && outlastsClosing) return this.#sendRequest(call);
+    if (isRead || WAITING_PATHS.includes(path)) return this.#interruptible(this.#sendRequest(call));
     const footprint = new Footprint(method ? METHODS[method].path : path, request, !method);
     if (!footprint.isWrite && method === 'txn')
-      return this.#interruptible(this.#ask({ ...call, isRead: true }));
-    if (!footprint.isWrite) return this.#ask(call);
+      return this.#interruptible(this.#sendRequest({ ...call, isRead: true }));
+    if (!footprint.isWrite) return this.#sendRequest(call);
     // The caller of `call` may change its object while the write waits.
     const own = method ? call : { ...call, request: JSON.parse(JSON.stringify(request)) };
     return this.#enqueue(own, footprint);
@@ -117,11 +117,11 @@ export class Session {
     return this.#queue.pending.values();
   }
 
-  /** Tells a view of each pending write, until the returned function is called. @param {View} view */
-  observe(view) {
-    this.#views.add(view);
-    for (const write of [...this.#queue.pending]) view(write);
-    return () => void this.#views.delete(view);
+  /** Tells a view of each pending write, until the returned function is called. @param {WriteListener} listener */
+  observe(listener) {
+    this.#listeners.add(listener);
+    for (const write of [...this.#queue.pending]) listener(write);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** Fails the reads, the waiting calls and all later calls. Writes go on. @param {EtcdError} error */
@@ -148,7 +148,7 @@ export class Session {
   }
 
   /** @param {string | undefined} user */
-  #noteAuthor(user) {
+  #recordAuthor(user) {
     if (this.#author === undefined) for (const write of this.#queue.pending) write.author = user;
     this.#author = user ?? this.#author;
   }
@@ -165,7 +165,7 @@ export class Session {
   #enqueue(call, footprint) {
     const { signal } = call;
     signal?.throwIfAborted();
-    this.#backlog?.checkRoom();
+    this.#backlog?.checkCapacity();
     const { guest, order } = this.way.capabilities;
     // A guest's leader may reorder the writes that are in flight together. So those that have to wait
     // for an outage go one at a time. Later ones pass this backlog, unless they conflict with it.
@@ -184,15 +184,15 @@ export class Session {
     const replaced = call.coalesce === true ? this.#takeReplaced(write) : undefined;
     write.replaces = replaced ? replaced.replaces + 1 : 0;
     this.#backlog?.count(write, 1);
-    this.#steps(write).then(
+    this.#sendWrite(write).then(
       (answer) => {
-        this.#backlog?.noteAnswer(write, this.#time.now());
+        this.#backlog?.recordAnswer(write, this.#time.now());
         if (this.#leave(write, answer)) write.resolve(answer);
       },
       (error) => write.hasLeft || write.fail(this.#failure(error)),
     );
     extendRequest(outcome);
-    this.#tell(write);
+    this.#emit(write);
     // Views must have the new value before they lose the old one.
     if (replaced && this.#leave(replaced)) replaced.resolve(outcome);
     return outcome;
@@ -221,15 +221,16 @@ export class Session {
     this.#backlog?.count(write, -1);
     write.call.signal?.removeEventListener('abort', write.abort);
     write.wake?.();
-    this.#tell(write, answer);
+    this.#emit(write, answer);
     // The queue may refer to it for a while.
     write.call.request = write.withdraw = undefined;
     return true;
   }
 
-  /** @type {View} */
-  #tell(write, answer) {
-    if (this.#views.size > 0) for (const view of [...this.#views]) view(write, answer);
+  /** @type {WriteListener} */
+  #emit(write, answer) {
+    if (this.#listeners.size > 0)
+      for (const listener of [...this.#listeners]) listener(write, answer);
   }
 
   /** @param {any} error that of a write's last request; the earlier ones have changed no key */
@@ -246,13 +247,13 @@ export class Session {
   }
 
   /** Makes the requests of a write. @param {Write} write */
-  #steps(write) {
+  #sendWrite(write) {
     const { call, footprint } = write;
-    if (!footprint.hasTtl && !call.isIncrement) return this.#ask(call, write);
+    if (!footprint.hasTtl && !call.isIncrement) return this.#sendRequest(call, write);
     const { method, request, signal } = call;
     const etcd = {
       call: (/** @type {string} */ name, inner = {}) =>
-        this.#step({ path: `/v3/${name}`, request: inner, signal }, write),
+        this.#sendStep({ path: `/v3/${name}`, request: inner, signal }, write),
     };
     if (call.isIncrement) return increment(etcd, request, this.#time, signal, this.#host);
     const json = toJson(request);
@@ -272,11 +273,11 @@ export class Session {
    * @param {Call} call
    * @param {Write} write
    */
-  #step(call, write) {
+  #sendStep(call, write) {
     const { path, request } = call;
     if (!this.way.capabilities.guest || new Footprint(path, request, true).isWrite)
-      return this.#ask(call, write);
-    return this.#ask({ ...call, isRead: path === '/v3/kv/txn' }, write).catch((error) => {
+      return this.#sendRequest(call, write);
+    return this.#sendRequest({ ...call, isRead: path === '/v3/kv/txn' }, write).catch((error) => {
       throw withOutcome(error, true);
     });
   }
@@ -294,11 +295,11 @@ export class Session {
   }
 
   /** Sends one request, and repeats it while that is safe. @param {Call} call @param {Write} [write] */
-  async #ask(call, write) {
+  async #sendRequest(call, write) {
     const time = this.#time;
     const { way } = this;
     const { method, signal } = call;
-    let deadline = time.now() + PATIENCE_MS;
+    let deadline = time.now() + RETRY_TIMEOUT_MS;
     for (let pause; ;) {
       for (let earlier; write && (earlier = this.#takeTurn(write));)
         await write.waitFor(earlier, time);
@@ -311,14 +312,14 @@ export class Session {
         if (write && this.#reach?.isInDoubt) await this.#reach.check(signal);
         const answer = await this.#attempt(path, message, signal, write);
         if (method === 'get' && way.capabilities.isStore) this.clusterId = clusterIdOf(answer);
-        if (write) this.#reach?.noteWrite();
+        if (write) this.#reach?.recordWrite();
         if (write) this.writeAnswers += 1;
         return answer;
       } catch (/** @type {any} */ error) {
         const persists = write && this.isInteractive;
         const isOffline = isKind(error, 'Offline');
         if (isOffline && !persists) throw error;
-        this.#reach?.noteFailure(error);
+        this.#reach?.recordFailure(error);
         const isUnsent =
           error?.unsent ||
           isOffline ||
@@ -326,7 +327,7 @@ export class Session {
         if (write && !isUnsent && hadNoEffect(error)) this.writeAnswers += 1;
         if (!isUnsent && !(call.isRead && error?.code === Code.Unavailable)) throw error;
         // A socket hands its calls to HTTP in this way.
-        if (isUnsent && isRoutine(error)) deadline = time.now() + PATIENCE_MS;
+        if (isUnsent && isRoutine(error)) deadline = time.now() + RETRY_TIMEOUT_MS;
         if (!persists && time.now() + demandedMs(error) >= deadline) throw error;
         const sharedMs = (persists && this.#reach?.pauseMs) || 0;
         const pauseMs = Math.max((pause ??= pauses(time)).next(), demandedMs(error), sharedMs);
@@ -345,7 +346,7 @@ export class Session {
     // A write that has begun outside of a lane may have further steps.
     if (!write.hasBegun) write.lane = lane;
     write.hasBegun = true;
-    write.noteStep(this.#time);
+    write.recordStep(this.#time);
     write.wakeWaiters();
     return undefined;
   }

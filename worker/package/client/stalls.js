@@ -154,14 +154,14 @@ export class Watchdog {
     outer.addEventListener('abort', end);
     /** @type {string | undefined} */
     let first;
-    const ask = async (/** @type {string} */ server) => {
+    const probeServer = async (/** @type {string} */ server) => {
       if (!(await this.#probe(server, waiter, round.signal))) return;
       first ??= server;
       end();
     };
-    ask(waiter.server);
+    probeServer(waiter.server);
     if (await pause(ANSWER_MS, round.signal)) {
-      this.#servers.filter((server) => server !== waiter.server).forEach(ask);
+      this.#servers.filter((server) => server !== waiter.server).forEach(probeServer);
       // The others may have to elect a leader first.
       await pause(PAUSE_MS + ANSWER_MS, round.signal);
     }

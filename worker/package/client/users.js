@@ -13,7 +13,7 @@ import { routine } from './retries.js';
 import { Session } from './session.js';
 import { REAL_TIME } from './time.js';
 
-/** @typedef {import('./way.js').Way} Way */
+/** @typedef {import('./transport.js').Transport} Transport */
 
 /** The property of a client that has its `Users`. It is the same for `import` and `require`. */
 export const USERS = Symbol.for('kvorum.users');
@@ -78,7 +78,7 @@ export class Users {
     return () => this.#listeners.delete(listener);
   }
 
-  /** @type {Way['stream']} */
+  /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }) {
     const { way, endError } = this.session;
     if (endError) {

@@ -17,7 +17,7 @@ export class WatchPause {
   /** @type {number | undefined} When the member was last told to pause; unset while the stream runs. */
   #renewedAt;
 
-  /** @param {import('./way.js').Stream} stream */
+  /** @param {import('./transport.js').Stream} stream */
   constructor(stream) {
     this.#stream = stream;
   }

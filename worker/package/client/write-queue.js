@@ -10,15 +10,15 @@ import { RangeIndex } from './range-index.js';
 
 /**
  * @typedef {import('./footprint.js').Access} Access
- * @typedef {{ place: Place, previous: Link | undefined }} Link
- * @typedef {{ key: string, claims: number, last?: Link, comparers?: Set<Place> }} Slot
+ * @typedef {{ entry: QueueEntry, previous: Link | undefined }} Link
+ * @typedef {{ key: string, claims: number, last?: Link, comparers?: Set<QueueEntry> }} Slot
  * @typedef {{ slot: Slot, changes: boolean } & Link} Claim
  */
 
 /** The index is rebuilt when it has so many ended writes more than pending ones. */
 const STALE_WRITES = 64;
 
-export class Place {
+export class QueueEntry {
   number = 0;
   /** @type {string | undefined} Set while the write is under way in a lane. */
   lane;
@@ -27,7 +27,7 @@ export class Place {
   passesBacklog = false;
   /** @type {Claim[]} */
   claims = [];
-  /** @type {Set<Place> | undefined} Its predecessors in the index of ranges. */
+  /** @type {Set<QueueEntry> | undefined} Its predecessors in the index of ranges. */
   follows;
   /** @type {Set<() => void> | undefined} Who waits for this write to be sent, or to end. */
   waiters;
@@ -43,7 +43,7 @@ export class Place {
   }
 }
 
-/** @template {Place} Write */
+/** @template {QueueEntry} Write */
 export class WriteQueue {
   /** @type {Set<Write>} In the order of their calls. */
   pending = new Set();
@@ -53,7 +53,7 @@ export class WriteQueue {
   #slots = new Map();
   /** @type {Slot} Stands for all keys: the writes that do not change it compare it. */
   #all = { key: '', claims: Infinity };
-  /** @type {RangeIndex<Place> | undefined} */
+  /** @type {RangeIndex<QueueEntry> | undefined} */
   #index;
   #count = 0;
 
@@ -69,7 +69,7 @@ export class WriteQueue {
       }
       let slot = this.#slots.get(key);
       if (!slot) this.#slots.set(key, (slot = { key, claims: 0 }));
-      if (slot.last?.place !== write) claim(write, slot, changes);
+      if (slot.last?.entry !== write) claim(write, slot, changes);
     }
     this.#addToIndex(write);
   }
@@ -97,7 +97,7 @@ export class WriteQueue {
    */
   blockerOf(write, lane) {
     if (this.pending.size === 1) return undefined;
-    const blocks = (/** @type {Place} */ other) => !lane || other.lane !== lane;
+    const blocks = (/** @type {QueueEntry} */ other) => !lane || other.lane !== lane;
     // The first claim is that on all keys.
     const claims = write.conflictsWithAll
       ? write.claims.slice(0, 1)
@@ -115,7 +115,7 @@ export class WriteQueue {
   predecessorOf(put) {
     const [, { previous, slot }] = put.claims;
     const candidates = [
-      pendingFrom(previous)?.place,
+      pendingFrom(previous)?.entry,
       lastBefore(put, slot.comparers, () => true),
       lastByRange(put, () => true),
     ];
@@ -135,16 +135,16 @@ export class WriteQueue {
   }
 }
 
-/** @param {Place} place @param {(other: Place) => boolean} counts */
-function lastByRange(place, counts) {
+/** @param {QueueEntry} entry @param {(other: QueueEntry) => boolean} counts */
+function lastByRange(entry, counts) {
   let last;
-  for (const other of skipEnded(place)) {
-    if (other.number > (last?.number ?? 0) && counts(other) && conflict(place, other)) last = other;
+  for (const other of skipEnded(entry)) {
+    if (other.number > (last?.number ?? 0) && counts(other) && conflict(entry, other)) last = other;
   }
   return last;
 }
 
-/** Replaces the predecessors that have ended by their own, and returns all. @param {Place} place */
+/** Replaces the predecessors that have ended by their own, and returns all. @param {QueueEntry} entry */
 function skipEnded({ follows }) {
   if (!follows) return [];
   // The loop also visits what it adds.
@@ -154,30 +154,30 @@ function skipEnded({ follows }) {
   return follows;
 }
 
-/** @param {Place} place @param {Slot} slot @param {boolean} changes */
-function claim(place, slot, changes) {
-  const own = { place, slot, changes, previous: pendingFrom(slot.last) };
-  place.claims.push(own);
+/** @param {QueueEntry} entry @param {Slot} slot @param {boolean} changes */
+function claim(entry, slot, changes) {
+  const own = { entry, slot, changes, previous: pendingFrom(slot.last) };
+  entry.claims.push(own);
   slot.claims += 1;
   slot.last = changes ? own : own.previous;
-  if (!changes) (slot.comparers ??= new Set()).add(place);
+  if (!changes) (slot.comparers ??= new Set()).add(entry);
 }
 
-/** @param {Claim} own @param {(other: Place) => boolean} counts */
+/** @param {Claim} own @param {(other: QueueEntry) => boolean} counts */
 function lastInSlot(own, counts) {
   own.previous = pendingFrom(own.previous);
-  if (own.previous && counts(own.previous.place)) return own.previous.place;
-  return own.changes ? lastBefore(own.place, own.slot.comparers, counts) : undefined;
+  if (own.previous && counts(own.previous.entry)) return own.previous.entry;
+  return own.changes ? lastBefore(own.entry, own.slot.comparers, counts) : undefined;
 }
 
 /** The first link from this one back whose write has not left. @param {Link | undefined} link */
 function pendingFrom(link) {
   let found = link;
-  while (found?.place.hasLeft) found = found.previous;
+  while (found?.entry.hasLeft) found = found.previous;
   return found;
 }
 
-/** @template {Place} P @param {Place} place @param {Set<P> | undefined} others @param {(other: P) => boolean} counts */
+/** @template {QueueEntry} P @param {QueueEntry} entry @param {Set<P> | undefined} others @param {(other: P) => boolean} counts */
 function lastBefore({ number }, others, counts) {
   let last;
   for (const other of others ?? []) {
@@ -187,6 +187,6 @@ function lastBefore({ number }, others, counts) {
   return last;
 }
 
-/** @param {Place} one @param {Place} other */
+/** @param {QueueEntry} one @param {QueueEntry} other */
 const conflict = (one, other) =>
   one.accesses.some((a) => other.accesses.some((b) => (a.changes || b.changes) && overlap(a, b)));

@@ -3,7 +3,7 @@
 import { DEADLINE_MS } from './protocol.js';
 import { unknownOutcome } from './outcome.js';
 import { REAL_TIME } from './time.js';
-import { Place } from './write-queue.js';
+import { QueueEntry } from './write-queue.js';
 
 /** The lane of a store's socket, which ends its own calls when they stall. */
 export const SOCKET = 'socket';
@@ -15,7 +15,7 @@ const CHECK_MS = STALLED_MS / 2;
 /** The time for an overdue answer, which a frozen tab may not have read yet. */
 const GRACE_MS = 200;
 
-export class Write extends Place {
+export class Write extends QueueEntry {
   /** Counts the signs that the write is not stalled. */
   steps = 0;
   /** The pause before its next attempt. */
@@ -63,7 +63,7 @@ export class Write extends Place {
   }
 
   /** @param {import('./time.js').Time} time */
-  noteStep(time) {
+  recordStep(time) {
     this.steps += 1;
     this.steppedAt = time.now();
   }
@@ -81,11 +81,11 @@ export class Write extends Place {
     let idleMs = time.now() - earlier.steppedAt;
     while (!this.hasLeft && !earlier.hasLeft && earlier.lane === lane) {
       const { steps } = earlier;
-      const ms = Math.min(Math.max(earlier.#patienceMs - idleMs, GRACE_MS), CHECK_MS);
+      const ms = Math.min(Math.max(earlier.#timeoutMs - idleMs, GRACE_MS), CHECK_MS);
       await this.#pause(earlier, time, ms);
-      this.noteStep(time);
+      this.recordStep(time);
       idleMs = steps === earlier.steps ? idleMs + ms : 0;
-      if (!this.hasLeft && !earlier.hasLeft && idleMs >= earlier.#patienceMs) {
+      if (!this.hasLeft && !earlier.hasLeft && idleMs >= earlier.#timeoutMs) {
         const error = unknownOutcome(`kvorum: no answer within ${Math.round(idleMs / 1000)} s`);
         earlier.fail(error);
         earlier.cancel?.abort(error);
@@ -93,7 +93,7 @@ export class Write extends Place {
     }
   }
 
-  get #patienceMs() {
+  get #timeoutMs() {
     if (this.lane === SOCKET || !this.mayStall) return Infinity;
     const moreMs = this.pauseMs + this.footprint.bytes / SLOW_BYTES_PER_MS;
     return (this.lane ? DEADLINE_MS : STALLED_MS) + moreMs - (moreMs % CHECK_MS);

@@ -1,8 +1,8 @@
 // `kvorum/cloudflare`: a store for each name, as a Durable Object that sleeps.
 //
-//   Worker                                  object
-//   store()    ─ way.js ──┬─ RPC ─────────► store.js ─ scope.js ─► running.js ─► member (wasm)
-//   serveApi() ─ serve.js ┴─ WebSocket ───► sockets.js: watches.js, waiter.js, presence.js
+//   Worker                                      object
+//   store()    ─ transport.js ┬─ RPC ─────────► store.js ─ scope.js ─► running.js ─► member (wasm)
+//   serveApi() ─ serve.js ────┴─ WebSocket ───► sockets.js: watches.js, waiter.js, presence.js
 
 export * from './client.js';
 export { ownStore } from './store/own.js';

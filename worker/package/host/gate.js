@@ -24,13 +24,13 @@ export class Gate {
   /** @param {Position} position */
   set(position) {
     if (this.#position.mode === 'ended') return;
-    if (this.#position.mode === 'patient') this.noteProgress();
+    if (this.#position.mode === 'patient') this.recordProgress();
     const hasChanged = position.mode !== this.#position.mode;
     this.#position = position;
     if (hasChanged) for (const recheck of this.#waiters) recheck();
   }
 
-  noteProgress() {
+  recordProgress() {
     this.#progressAt = REAL_TIME.now();
   }
 

@@ -90,7 +90,7 @@ export class GuestDirectory {
   }
 
   /** @param {Address} address */
-  async noteCopy({ relay, cluster, invitation }) {
+  async recordCopy({ relay, cluster, invitation }) {
     const name = `copy-${encodeURIComponent(`${relay[0]}#${cluster}`)}`;
     const known = await this.#find(COPY);
     if (known.includes(name) || name.length > NAME_CHARS) return;

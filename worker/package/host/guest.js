@@ -27,7 +27,7 @@ import { errorOfEnded } from './starts.js';
 import { onWake } from './wake-events.js';
 
 /**
- * @typedef {import('../client/way.js').Way} Way
+ * @typedef {import('../client/transport.js').Transport} Transport
  * @typedef {import('./cluster.js').Cluster} Cluster
  * @typedef {import('./guest-directory.js').Address} Address
  * @typedef {import('../index.js').JoinOptions} JoinOptions
@@ -111,7 +111,7 @@ export function paced(join, now = REAL_TIME.now) {
   };
 }
 
-/** @implements {Way} */
+/** @implements {Transport} */
 export class Guest {
   capabilities = { takesProtobuf: true };
   /** @type {((reason: string) => void) | undefined} Is called when the member has ended, and a new start may help. */
@@ -132,7 +132,7 @@ export class Guest {
   #gate = new Gate();
   /** @type {Set<(contact: import('../client/copy.js').Contact | undefined) => void>} The streams of the connection's state. */
   #listeners = new Set();
-  #told = '';
+  #lastEmitted = '';
   #closed = new AbortController();
   /** @type {Promise<unknown> | undefined} What follows the end of a member. */
   #aftermath;
@@ -158,7 +158,7 @@ export class Guest {
   /** Resolves when a member serves. @param {JoinOptions} joining */
   async join(joining) {
     await this.#directory?.recover();
-    const copy = this.#canAsk ? await this.#directory?.copy() : undefined;
+    const copy = this.#hasJoinFunction ? await this.#directory?.copy() : undefined;
     try {
       if (copy) await this.#run(copy, joining);
     } catch (error) {
@@ -169,7 +169,7 @@ export class Guest {
     return this;
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   call(path, request, signal, token, write) {
     if (path !== LEAVE) return this.#call(path, request, signal, token, write?.author);
     // The clients of `listen` send only bytes or text.
@@ -177,12 +177,12 @@ export class Guest {
     return (this.#leaving ??= this.#leave());
   }
 
-  /** @type {Way['stream']} */
-  stream(path, request, heard, token) {
+  /** @type {Transport['stream']} */
+  stream(path, request, listener, token) {
     const phase = this.#phase;
-    if (path === CONTACT && !this.#closed.signal.aborted) return this.#streamContact(heard);
-    if (phase.name === 'serving') return phase.cluster.stream(path, request, heard, token);
-    heard.lost(phase.error);
+    if (path === CONTACT && !this.#closed.signal.aborted) return this.#streamContact(listener);
+    if (phase.name === 'serving') return phase.cluster.stream(path, request, listener, token);
+    listener.lost(phase.error);
     const ended = { say() {}, pause() {}, end() {} };
     return ended;
   }
@@ -201,7 +201,7 @@ export class Guest {
 
   async close() {
     this.#closed.abort();
-    for (const tell of this.#listeners) tell(undefined);
+    for (const emit of this.#listeners) emit(undefined);
     this.#listeners.clear();
     this.releaseCalls();
     this.hold(1);
@@ -216,7 +216,7 @@ export class Guest {
     return this.#phase.name === 'serving' ? this.#phase.cluster : undefined;
   }
 
-  get #canAsk() {
+  get #hasJoinFunction() {
     return typeof this.#options.join === 'function';
   }
 
@@ -256,13 +256,13 @@ export class Guest {
     signal?.throwIfAborted();
   }
 
-  /** @param {import('../client/way.js').Heard} heard */
+  /** @param {import('../client/transport.js').StreamListener} listener */
   #streamContact({ hear, lost }) {
-    const tell = (/** @type {import('../client/copy.js').Contact | undefined} */ contact) =>
+    const emit = (/** @type {import('../client/copy.js').Contact | undefined} */ contact) =>
       contact ? hear(contact) : lost(closedError());
-    this.#listeners.add(tell);
-    tell(this.#contact());
-    return { end: () => this.#listeners.delete(tell) };
+    this.#listeners.add(emit);
+    emit(this.#contact());
+    return { end: () => this.#listeners.delete(emit) };
   }
 
   #contact() {
@@ -308,9 +308,9 @@ export class Guest {
     this.#status = status;
     this.#gate.set(this.#position());
     const contact = this.#contact();
-    if (this.#told === JSON.stringify(contact)) return;
-    this.#told = JSON.stringify(contact);
-    for (const tell of this.#listeners) tell(contact);
+    if (this.#lastEmitted === JSON.stringify(contact)) return;
+    this.#lastEmitted = JSON.stringify(contact);
+    for (const emit of this.#listeners) emit(contact);
   }
 
   /** @param {JoinOptions} joining */
@@ -330,7 +330,8 @@ export class Guest {
   async #deleteCopy(removal) {
     if (isRemovalByFork(removal.message)) return;
     try {
-      if (!this.#canAsk) await this.#directory?.presumeUsed((await this.#invitation()).invitation);
+      if (!this.#hasJoinFunction)
+        await this.#directory?.presumeUsed((await this.#invitation()).invitation);
     } finally {
       await this.#directory?.deleteCopy();
     }
@@ -344,7 +345,7 @@ export class Guest {
 
   /** Whether a removed member can get an invitation that it has not had. */
   async #canReturn() {
-    return this.#canAsk || this.#directory?.isFresh((await this.#invitation()).invitation);
+    return this.#hasJoinFunction || this.#directory?.isFresh((await this.#invitation()).invitation);
   }
 
   /** @param {AbortSignal} [signal] @returns {Promise<Address & { invitation: string }>} */
@@ -409,16 +410,16 @@ export class Guest {
       wake();
     };
     /** On a full disk the member still serves. */
-    const noteCopy = () => this.#directory?.noteCopy(address).catch(() => {});
+    const recordCopy = () => this.#directory?.recordCopy(address).catch(() => {});
     cluster.onended = (/** @type {string} */ reason) => fail(endError(reason));
     cluster.oncontact = (/** @type {Status} */ status) => {
       const hasConnected = isInTouch(status) && !isInTouch(this.#status);
       // Without this, the sent writes of an interactive guest would wait for ever.
       if (isTurnedAway(status) && !isTurnedAway(this.#status)) cluster.disconnect();
-      if (hasConnected && isInvited && this.#cluster === cluster) this.#aftermath = noteCopy();
+      if (hasConnected && isInvited && this.#cluster === cluster) this.#aftermath = recordCopy();
       isInvited &&= !hasConnected;
       this.#enter(this.#phase, status);
-      if (status.isUninvited && !isInvited && this.#canAsk)
+      if (status.isUninvited && !isInvited && this.#hasJoinFunction)
         fail(new EtcdError(Code.Aborted, UNINVITED));
       else if (status.refusal) fail(refusalError(status.refusal));
       wake();
@@ -434,11 +435,11 @@ export class Guest {
         status.state === 'offline' ? `${status.cause}` : TIMED_OUT,
       );
     });
-    if (isInTouch(this.#status)) await noteCopy();
+    if (isInTouch(this.#status)) await recordCopy();
     if (failure) throw failure;
     cluster.onprogress = () => {
       this.#changedAt = REAL_TIME.now();
-      if (this.#status?.state === 'catching-up') this.#gate.noteProgress();
+      if (this.#status?.state === 'catching-up') this.#gate.recordProgress();
     };
     this.#changedAt = isInTouch(this.#status) ? REAL_TIME.now() : -Infinity;
     this.#enter({ name: 'serving', cluster }, this.#status);
@@ -477,7 +478,7 @@ export class Guest {
       try {
         return void (await this.#joinByInvitation({ signal }));
       } catch (/** @type {any} */ failure) {
-        if (isKind(failure, 'ClusterReplaced') || (!this.#canAsk && isRefusal(failure)))
+        if (isKind(failure, 'ClusterReplaced') || (!this.#hasJoinFunction && isRefusal(failure)))
           return failure;
         if (isRemoval(failure) && !this.#mayRejoinAfter(failure)) return failure;
         this.#enter(

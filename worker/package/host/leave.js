@@ -12,16 +12,16 @@ const leavers = new WeakMap();
  * Lets `leave` take this client.
  *
  * @param {Pick<import('../index.js').Client, 'close' | 'namespace'>} client
- * @param {import('../client/way.js').Way & { onleft?: () => Promise<void> }} way a guest, or a shared directory
+ * @param {import('../client/transport.js').Transport & { onleft?: () => Promise<void> }} transport a guest, or a shared directory
  * @param {() => unknown} endOtherTabs which would join again
  */
-export function allowLeaving(client, way, endOtherTabs) {
+export function allowLeaving(client, transport, endOtherTabs) {
   // Views would take the end of the transport for a failure while their client is open.
-  way.onleft = () => client.close();
+  transport.onleft = () => client.close();
   leavers.set(client, async () => {
     // The close of a namespace waits for the writes of its client, and leaves that open.
     await client.namespace('').close();
-    await way.call(LEAVE, { leaves: true });
+    await transport.call(LEAVE, { leaves: true });
     await endOtherTabs();
     await client.close();
   });

@@ -1,8 +1,8 @@
 // The transport of `open`: that of its members, with the capabilities that follow from its options.
 
-/** @typedef {import('../client/way.js').Way} Way */
+/** @typedef {import('../client/transport.js').Transport} Transport */
 
-/** @implements {Way} */
+/** @implements {Transport} */
 export class LocalWay {
   #members;
   #isAlone;
@@ -13,7 +13,7 @@ export class LocalWay {
   #persistStorage;
 
   /**
-   * @param {Way & { presences?: { hold(lease: string): Promise<() => void> } }} members
+   * @param {Transport & { presences?: { hold(lease: string): Promise<() => void> } }} members
    * @param {{ limits?: { sleeps?: boolean }, persistStorage?: () => Promise<unknown> }} platform
    * @param {Partial<Record<'dir' | 'join' | 'follow' | 'offline' | 'interactive' | 'persist', unknown>>} options
    * @param {string[]} names those of the members
@@ -33,7 +33,7 @@ export class LocalWay {
     if (dir !== undefined && persist) this.#persistStorage = persistStorage;
   }
 
-  /** @returns {Way['capabilities']} Each write reads them several times, and a spread is slow. */
+  /** @returns {Transport['capabilities']} Each write reads them several times, and a spread is slow. */
   get capabilities() {
     const { takesProtobuf, order, putLane } = this.#members.capabilities;
     return {
@@ -46,7 +46,7 @@ export class LocalWay {
     };
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   call(path, request, signal, token, write) {
     if (write && this.#persistStorage) {
       // The browser may ask its user, who need never answer.
@@ -56,9 +56,9 @@ export class LocalWay {
     return this.#members.call(path, request, signal, token, write);
   }
 
-  /** @type {Way['stream']} */
-  stream(path, request, heard, token) {
-    return this.#members.stream(path, request, heard, token);
+  /** @type {Transport['stream']} */
+  stream(path, request, listener, token) {
+    return this.#members.stream(path, request, listener, token);
   }
 
   /** @param {number} more */

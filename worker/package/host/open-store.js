@@ -77,15 +77,15 @@ export const storeOpener = (platform) =>
       const retention = history === undefined ? HISTORY : historyOf(history);
       const limits = { ...STORE, compactWhenFull, watchedBytes: WATCHED_BYTES, ...retention };
       const loadSidecar = async () => instantiate(await platform.sidecarModule(sidecarWasm));
-      /** @param {import('../client/client.js').Client} etcd @param {import('../client/way.js').Way} way */
-      const methods = (etcd, way) =>
+      /** @param {import('../client/client.js').Client} etcd @param {import('../client/transport.js').Transport} transport */
+      const methods = (etcd, transport) =>
         limitArguments(
           {
             /** @param {import('../index.js').CallOptions} [given] */
             async backup(given) {
               const signal = signalOfFile('backup', given);
               const pieces = blobsOf(
-                snapshot(loadSidecar, (path, part) => way.call(path, part), 'protobuf'),
+                snapshot(loadSidecar, (path, part) => transport.call(path, part), 'protobuf'),
               );
               const first = await abortable(pieces.next(), signal).catch((error) => {
                 pieces.return().catch(() => {});

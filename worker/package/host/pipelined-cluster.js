@@ -20,14 +20,14 @@ export class PipelinedCluster extends Cluster {
     this.#members = members;
   }
 
-  /** @returns {import('../client/way.js').Capabilities & { takesProtobuf: boolean }} */
+  /** @returns {import('../client/transport.js').Capabilities & { takesProtobuf: boolean }} */
   get capabilities() {
     if (this.#calls >= WINDOW_CALLS || this.#bytes >= WINDOW_BYTES) return super.capabilities;
     const putLane = `puts at member ${this.#members.indexOf(this.asked)}`;
     return { takesProtobuf: super.capabilities.takesProtobuf, order: 'puts', putLane };
   }
 
-  /** @type {import('../client/way.js').Way['call']} */
+  /** @type {import('../client/transport.js').Transport['call']} */
   call(path, request, signal, token, write) {
     const answer = super.call(path, request, signal, token);
     if (!write) return answer;

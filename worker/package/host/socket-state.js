@@ -40,7 +40,7 @@ export class SocketState {
   #handshakeMs = 0;
   #beganAt = 0;
   /** The times of the socket's last message, of its last large one, and of its last keepalive. */
-  #heard = neverHeard();
+  #received = nothingReceived();
 
   /** @param {() => number} random */
   constructor(random) {
@@ -50,15 +50,15 @@ export class SocketState {
   /** Notes that an attempt begins. @param {number} now */
   begin(now) {
     this.#beganAt = now;
-    this.#heard = neverHeard();
+    this.#received = nothingReceived();
     this.#enter('opening', now + this.#attemptMs);
   }
 
   /** Notes a message. One without bytes is a keepalive. @param {number} now @param {number} bytes */
   hear(now, bytes) {
-    this.#heard.anyAt = now;
-    if (bytes >= LARGE_BYTES) this.#heard.largeAt = now;
-    if (bytes === 0) this.#heard.keepaliveAt = now;
+    this.#received.anyAt = now;
+    if (bytes >= LARGE_BYTES) this.#received.largeAt = now;
+    if (bytes === 0) this.#received.keepaliveAt = now;
     if (this.state === 'opening') {
       this.#handshakeMs = now - this.#beganAt;
       this.#attemptMs = ATTEMPT_MIN_MS;
@@ -77,7 +77,7 @@ export class SocketState {
   endRest(now) {
     if (this.state !== 'resting') return;
     this.#trustIfOld(now);
-    if (this.#heard.anyAt > -Infinity) this.#heard.anyAt = now;
+    if (this.#received.anyAt > -Infinity) this.#received.anyAt = now;
     this.#watch(now);
   }
 
@@ -101,7 +101,7 @@ export class SocketState {
    */
   check(now, isProbed) {
     this.endRest(now);
-    const { anyAt, largeAt } = this.#heard;
+    const { anyAt, largeAt } = this.#received;
     const isOpen = this.state === 'open' || this.state === 'checking';
     if (!isOpen || !this.#hasKeepalives || now - largeAt < SILENCE_MS / 2) return;
     const answerMs = Math.max(CHECK_MS, 2 * this.#handshakeMs);
@@ -123,7 +123,7 @@ export class SocketState {
 
   /** Notes that the device has slept, for a time that `now` does not count. @param {number} now */
   resume(now) {
-    this.#heard.anyAt = this.#heard.largeAt = -Infinity;
+    this.#received.anyAt = this.#received.largeAt = -Infinity;
     this.wake(now, false);
   }
 
@@ -154,7 +154,7 @@ export class SocketState {
   #tickWhileOpen(now) {
     // The messages for a process that was suspended may still be unread.
     const wasSuspended = now - this.dueAt > LATE_MS;
-    if (!wasSuspended && now - this.#heard.anyAt >= SILENCE_MS) return 'close';
+    if (!wasSuspended && now - this.#received.anyAt >= SILENCE_MS) return 'close';
     if (this.state === 'open') this.#watch(now);
     if (wasSuspended) this.check(now, false);
     return undefined;
@@ -167,7 +167,7 @@ export class SocketState {
 
   /** Without keepalives, silence means nothing. */
   get #hasKeepalives() {
-    return this.#heard.keepaliveAt > -Infinity;
+    return this.#received.keepaliveAt > -Infinity;
   }
 
   /** @param {number} now */
@@ -182,4 +182,4 @@ export class SocketState {
   }
 }
 
-const neverHeard = () => ({ anyAt: -Infinity, largeAt: -Infinity, keepaliveAt: -Infinity });
+const nothingReceived = () => ({ anyAt: -Infinity, largeAt: -Infinity, keepaliveAt: -Infinity });

@@ -70,9 +70,9 @@ export class TestCluster {
       /** @type {any} */ (clock),
       seed === undefined ? seed : `${seed} ${this.#clientCount}`,
     );
-    const way = loggedIn(connection, login, options.token);
+    const transport = loggedIn(connection, login, options.token);
     const client = /** @type {Client & import('../index.js').Client} */ (
-      new Client(way, undefined, time)
+      new Client(transport, undefined, time)
     );
     this.#clients.set(client, line);
     return client;

@@ -1,16 +1,16 @@
-// The transport (the type `Way`) of one client in a test's process. Closing it leaves the members and
+// The transport (the type `Transport`) of one client in a test's process. Closing it leaves the members and
 // all other clients as they are.
 
 import { Code, EtcdError } from '../client/error.js';
 import { isRepeatable, stalled } from '../client/stalls.js';
 import { holdProcess } from '../client/time.js';
 
-/** @typedef {import('../client/way.js').Way} Way */
+/** @typedef {import('../client/transport.js').Transport} Transport */
 /** @typedef {import('./member.js').Member} Member */
 
 const CLOSED = 'this client is closed';
 
-/** @implements {Way} */
+/** @implements {Transport} */
 export class Connection {
   capabilities = {};
   #line;
@@ -37,7 +37,7 @@ export class Connection {
     this.#onClose = onClose;
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   async call(path, request, signal, token) {
     signal?.throwIfAborted();
     if (this.#isClosed) throw new EtcdError(Code.Canceled, CLOSED);
@@ -62,7 +62,7 @@ export class Connection {
     }
   }
 
-  /** @type {Way['stream']} */
+  /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }, token) {
     // A watch does not try again after this code.
     const tellClosed = () => lost(new EtcdError(Code.Aborted, CLOSED));

@@ -6,8 +6,8 @@ import { MEMBER_LIST } from '../http/routes.js';
 /** @typedef {import('./member.js').Member} Member */
 /** @typedef {import('../host/messages.js').Request} Request */
 /** @typedef {[path: string, request: Request, signal?: AbortSignal, token?: string]} Call */
-/** @typedef {[path: string, request: Request | undefined, heard: Heard, token?: string]} Stream */
-/** @typedef {import('../client/way.js').Heard} Heard */
+/** @typedef {[path: string, request: Request | undefined, heard: StreamListener, token?: string]} Stream */
+/** @typedef {import('../client/transport.js').StreamListener} StreamListener */
 
 export class Line {
   /** Whether the client has made a request. */

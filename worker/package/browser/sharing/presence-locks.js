@@ -42,9 +42,9 @@ export class PresenceLocks {
     };
   }
 
-  /** Revokes the leases of other clients once their locks are free. @param {import('../../client/way.js').Way} way has this client's login */
-  watch(way) {
-    const scan = () => this.#scan(way).catch(() => {});
+  /** Revokes the leases of other clients once their locks are free. @param {import('../../client/transport.js').Transport} transport has this client's login */
+  watch(transport) {
+    const scan = () => this.#scan(transport).catch(() => {});
     this.#channel.onmessage = scan;
     return scan();
   }
@@ -54,30 +54,30 @@ export class PresenceLocks {
     this.#channel.close();
   }
 
-  /** @param {import('../../client/way.js').Way} way */
-  async #scan(way) {
+  /** @param {import('../../client/transport.js').Transport} transport */
+  async #scan(transport) {
     const { held = [] } = await this.#locks.query();
     for (const { name = '', mode } of held) {
       const lease = name.slice(this.#prefix.length);
       if (!name.startsWith(this.#prefix) || mode !== 'exclusive' || this.#known.has(lease))
         continue;
       this.#known.add(lease);
-      this.#revokeOnceFree(way, lease)
+      this.#revokeOnceFree(transport, lease)
         .catch(() => {})
         .then(() => this.#known.delete(lease));
     }
   }
 
-  /** @param {import('../../client/way.js').Way} way @param {string} ID */
-  async #revokeOnceFree(way, ID) {
+  /** @param {import('../../client/transport.js').Transport} transport @param {string} ID */
+  async #revokeOnceFree(transport, ID) {
     const { signal } = this.#closed;
     // The lock is shared, so that a frozen tab which gets it holds up no other.
     await this.#locks.request(this.#prefix + ID, { mode: 'shared', signal }, () => {});
     const revoke = async () => {
       signal.throwIfAborted();
       // Most presences have revoked their lease themselves, and this read adds nothing to the log.
-      const { TTL } = await way.call('/v3/lease/timetolive', { ID }, signal);
-      if (Number(TTL) > 0) await way.call('/v3/lease/revoke', { ID }, signal);
+      const { TTL } = await transport.call('/v3/lease/timetolive', { ID }, signal);
+      if (Number(TTL) > 0) await transport.call('/v3/lease/revoke', { ID }, signal);
     };
     await repeat(revoke, REAL_TIME, { signal, withinMs: REVOKE_MS });
   }

@@ -11,10 +11,10 @@ import { KNOCK } from './protocol.js';
 
 /**
  * @typedef {import('./protocol.js').Message} Message
- * @typedef {import('../../client/way.js').Heard} Heard
+ * @typedef {import('../../client/transport.js').StreamListener} StreamListener
  * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'author' | 'stream'>} Body
  * @typedef {{ term: string, send(message: Omit<Message, 'from'>): void }} Owner
- * @typedef {{ body: Body, heard: Heard, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
+ * @typedef {{ body: Body, heard: StreamListener, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
  */
 
 const moved = () => new EtcdError(Code.Unavailable, 'the members run in another tab now');
@@ -34,7 +34,7 @@ export class Requests {
     return [...this.#all.values()].some(({ isAnswered }) => !isAnswered);
   }
 
-  /** Queues a request, and returns its number. @param {Body} body @param {Heard} heard */
+  /** Queues a request, and returns its number. @param {Body} body @param {StreamListener} heard */
   add(body, heard) {
     const request = { body, heard, ticks: 0 };
     this.#lastId += 1;

@@ -31,7 +31,7 @@ import { Term } from './term.js';
 /**
  * @typedef {import('./protocol.js').Message} Message
  * @typedef {import('./protocol.js').Browser} Browser
- * @typedef {import('../../client/way.js').Way} Way
+ * @typedef {import('../../client/transport.js').Transport} Transport
  *
  * @typedef {object} Directory
  * @property {string} path
@@ -51,7 +51,7 @@ const PAUSE_TICKS = 2;
 /** … and this client leaves the members to an owner that answers for this long. */
 const FAILURE_TICKS = 60;
 
-/** @implements {Way} */
+/** @implements {Transport} */
 export class SharedDirectory {
   /** @type {'following' | 'starting' | 'owning' | 'stopping' | 'ended'} */
   state = 'following';
@@ -136,7 +136,7 @@ export class SharedDirectory {
     return { takesProtobuf: this.state === 'owning' };
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   call(path, request, signal, token, write) {
     let abort = () => {};
     const answer = new Promise((hear, lost) => {
@@ -153,7 +153,7 @@ export class SharedDirectory {
     return signal ? answer.finally(() => signal.removeEventListener('abort', abort)) : answer;
   }
 
-  /** @type {Way['stream']} */
+  /** @type {Transport['stream']} */
   stream(path, request, heard, token) {
     return this.#request({ path, request, token, stream: true }, heard);
   }
@@ -166,7 +166,7 @@ export class SharedDirectory {
     return this.#finished;
   }
 
-  /** @param {import('./requests.js').Body} body @param {import('./requests.js').Heard} heard */
+  /** @param {import('./requests.js').Body} body @param {import('./requests.js').StreamListener} heard */
   #request(body, heard) {
     if (this.#endError) {
       heard.lost(this.#endError);

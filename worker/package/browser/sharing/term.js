@@ -5,8 +5,8 @@ import { KNOCK, acquire, lostError } from './protocol.js';
 
 /**
  * @typedef {import('./protocol.js').Message} Message
- * @typedef {Omit<import('../../client/way.js').Way, 'hold'> & { onended?: (reason: string) => void, releaseCalls?(): void }} Members
- * @typedef {{ requests: Map<number, import('../../client/way.js').Stream>, unansweredProbes?: number }} Session
+ * @typedef {Omit<import('../../client/transport.js').Transport, 'hold'> & { onended?: (reason: string) => void, releaseCalls?(): void }} Members
+ * @typedef {{ requests: Map<number, import('../../client/transport.js').Stream>, unansweredProbes?: number }} Session
  *
  * @typedef {object} Parts
  * @property {string} dir

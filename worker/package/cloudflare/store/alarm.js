@@ -103,20 +103,20 @@ export class Alarm {
    * @param {boolean} isRetry whether this alarm has failed before, perhaps in the member's work
    * @param {number} [scheduledAt]
    */
-  noteRing(isRetry, scheduledAt = 0) {
+  onAlarm(isRetry, scheduledAt = 0) {
     this.#rungAt = scheduledAt;
     this.#at = null;
     if (!this.isShared) return true;
     const at = this.memberAt ?? Infinity;
     const isDue = isRetry || at <= Date.now();
-    // The row keeps its time until `noteWoken`, so that the next alarm makes up for a kill.
+    // The row keeps its time until `onMemberWoken`, so that the next alarm makes up for a kill.
     if (isDue) this.#row = { at: null };
     else this.ringBy(at);
     return isDue;
   }
 
   /** Notes that the member has done what the alarm had rung for. */
-  noteWoken() {
+  onMemberWoken() {
     if (this.#saved?.at === null) this.#save(this.#saved);
   }
 

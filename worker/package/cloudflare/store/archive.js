@@ -96,7 +96,7 @@ export class Archive {
   }
 
   /** Plans an upload, unless one is planned. */
-  noteChange() {
+  onChange() {
     this.#hasChanged = true;
     const { uploadAt, archived } = this.#running.fields;
     if (uploadAt !== null) return;
@@ -105,8 +105,8 @@ export class Archive {
   }
 
   /** @param {number} revision the store's current one */
-  noteRevision(revision) {
-    if (revision > this.#running.fields.archived) this.noteChange();
+  onRevision(revision) {
+    if (revision > this.#running.fields.archived) this.onChange();
   }
 
   /** Begins an upload if it is due. The alarm does not wait for it, because leases need the next one. */

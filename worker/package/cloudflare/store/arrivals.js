@@ -15,7 +15,7 @@ import { ARRIVAL_MS } from './sequence.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
- * @typedef {import('./sequence.js').Place} Place
+ * @typedef {import('./sequence.js').SequenceNumber} SequenceNumber
  * @typedef {Pick<import('../../client/time.js').Timers, 'setTimeout'>} Timers
  *
  * @typedef {object} Arrival
@@ -60,20 +60,20 @@ export class Arrivals {
   /**
    * Begins a write at its turn.
    *
-   * @param {Place} place
+   * @param {SequenceNumber} sequenceNumber
    * @param {() => Promise<Answer>} begin
    * @param {{ hasStream?: boolean }} options
    * @returns {Promise<Answer>}
    */
-  admit(place, begin, { hasStream = false } = {}) {
-    if (place?.number === undefined) return Promise.resolve(OUTDATED);
-    const { client, number, after = 0 } = place;
+  admit(sequenceNumber, begin, { hasStream = false } = {}) {
+    if (sequenceNumber?.number === undefined) return Promise.resolve(OUTDATED);
+    const { client, number, after = 0 } = sequenceNumber;
     return new Promise((respond) =>
       this.#use(client).add({ number, after, hasStream, waitedMs: 0, begin, respond }),
     );
   }
 
-  /** Answers a write that had to wait. @param {Place} place @returns {Promise<Answer>} */
+  /** Answers a write that had to wait. @param {SequenceNumber} sequenceNumber @returns {Promise<Answer>} */
   followUp({ client, number, after = 0 }) {
     return new Promise((respond) => this.#use(client).followUp(number, after, respond));
   }

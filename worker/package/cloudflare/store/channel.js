@@ -36,7 +36,7 @@ const CREATE = ['key', 'range_end', 'filters', 'prev_kv'];
 /** The characters from which a message does not wait for further answers and events. */
 const MESSAGE_BYTES = 32 * 1024;
 /** The pause of a request that waits for its client to read. */
-const ROOM_MS = 20;
+const DRAIN_POLL_MS = 20;
 /** The time that a request still gets if its deadline has passed on a slow line. */
 const GRACE_MS = 5000;
 /** The requests after which other clients get a turn. */
@@ -89,16 +89,16 @@ export class Channel {
   async say(text) {
     const connection = this.#connection;
     checkExpiry(connection.caller);
-    if (!this.#session) return this.#greet(parseRequest(text));
+    if (!this.#session) return this.#onHello(parseRequest(text));
     for (const request of requestsOf(text)) {
       while (connection.isHeld && connection.isOpen) {
-        await sleep(ROOM_MS, REAL_TIME);
+        await sleep(DRAIN_POLL_MS, REAL_TIME);
         connection.closeIfStalled();
       }
       if (++this.#served % TURN_REQUESTS === 0) await this.#running.loop.nextStep();
       if (connection.isClosed) break;
       // A request may have waited behind others, and no further message may come to resume its steps.
-      this.#running.steps.noteEvent();
+      this.#running.steps.onEvent();
       await this.#serve(request, this.#session).catch((error) => {
         if (error.code === Code.Unauthenticated) throw error;
         this.#finish(request.id, refusal(error));
@@ -136,11 +136,11 @@ export class Channel {
     for (const id of [...this.#watchers.keys(), ...this.#presences.keys()]) this.#cancel(id);
     // The socket has closed while the store slept.
     for (const [, { key }] of this.#saved?.presences ?? [])
-      this.#running.presences.roster.noteClose(key);
+      this.#running.presences.registry.onSocketClose(key);
   }
 
-  hearPing() {
-    for (const { task } of this.#presences.values()) task.hearPing();
+  onPing() {
+    for (const { task } of this.#presences.values()) task.onPing();
   }
 
   /** @param {number} revision */
@@ -204,7 +204,7 @@ export class Channel {
   }
 
   /** @param {Record<string, unknown>} hello */
-  async #greet({ session: id, pieces }) {
+  async #onHello({ session: id, pieces }) {
     const { caller } = this.#connection;
     if (typeof id !== 'string' || id.length > 64) throw malformed();
     const session = await this.#running.receipts.nameOf(caller, id);
@@ -280,7 +280,7 @@ export class Channel {
         if (!paced || !isKind(error, 'RateLimited') || Date.now() > deadline) throw error;
         // The other sockets of the token's holder get their turns, too.
         const ms = this.#running.rates.waitMs(connection.caller.limits);
-        await sleep(ms + ROOM_MS * Math.random(), REAL_TIME);
+        await sleep(ms + DRAIN_POLL_MS * Math.random(), REAL_TIME);
         if (connection.isClosed) throw error;
       }
     }
@@ -299,7 +299,7 @@ export class Channel {
         Code.InvalidArgument,
         `kvorum: the requests of one client's watches have more than ${WATCH_BYTES_MAX} bytes: use a prefix`,
       );
-    this.#running.sockets.checkRoomForWatch();
+    this.#running.sockets.checkWatchCapacity();
     return this.#running.unlessStopped(
       new Promise((answered) => this.#addWatcher(id, create, next, answered)),
     );
@@ -314,13 +314,13 @@ export class Channel {
       next,
       answered,
       isCreated: !answered,
-      hear: (/** @type {string} */ text) => {
+      onAnswer: (/** @type {string} */ text) => {
         this.#push(`${start}${text}}`, watcher.isCreated);
         if (watcher.isCreated) return;
         watcher.isCreated = true;
         if (this.#connection.isHeld) sockets.feeds.remove(watcher);
         this.#change();
-        sockets.noteChange();
+        sockets.onChange();
         answered?.();
       },
       end: (/** @type {Answer} */ last) => this.#finish(id, last),

@@ -15,7 +15,7 @@ import { checkOptions, shown } from '../../client/options.js';
 import { REAL_TIME } from '../../client/time.js';
 import { NEEDS_UPLOAD, SNAPSHOT, checkName, resultOf } from './calls.js';
 import { Remote, errorOf } from './remote.js';
-import { StoreWay } from './way.js';
+import { StoreTransport } from './transport.js';
 
 /** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
 
@@ -61,7 +61,7 @@ class StoreClient extends Client {
    * @param {{ user: string, password: string }} [login]
    */
   constructor(remote, name, login) {
-    super(loggedIn(new StoreWay(remote), login), undefined, REAL_TIME);
+    super(loggedIn(new StoreTransport(remote), login), undefined, REAL_TIME);
     this.#remote = remote;
     this.#name = name;
     this.#login = login;

@@ -11,7 +11,7 @@ import { bytesOf, resultOf } from './calls.js';
 /** The increments that wait in a store. */
 const WAITING_MAX = 10_000;
 /** The time after which an increment gives way to plain writes that keep changing its key. */
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 const tooBusy = () =>
   new EtcdError(Code.ResourceExhausted, 'etcdserver: too many requests; nothing was counted');
@@ -32,7 +32,7 @@ export class Counters {
     // For its token the increment is one write, however many requests it takes.
     await running.admit(caller, '/v3/kv/put', JSON.stringify({ key: wanted.key }));
     const inner = { ...caller, limits: caller.limits && { valueBytes: caller.limits.valueBytes } };
-    const deadline = Date.now() + PATIENCE_MS;
+    const deadline = Date.now() + TIMEOUT_MS;
     const etcd = {
       /** @param {string} path @param {any} message */
       async call(path, message) {

@@ -12,7 +12,7 @@ import { WATCH } from './calls.js';
  * @property {string} create its request, without ID and revision
  * @property {number} next the first revision that it lacks, while it has no feed; 0 for "from now on"
  * @property {Feed} [feed]
- * @property {(text: string) => void} hear
+ * @property {(text: string) => void} onAnswer
  * @property {(last: import('./calls.js').Answer) => void} end
  *
  * @typedef {object} Feed
@@ -55,8 +55,9 @@ export class Feeds {
         Code.ResourceExhausted,
         `kvorum: the sockets of a store have at most ${FEEDS_MAX} different watches`,
       );
-    const hear = (/** @type {import('./calls.js').Answer} */ answer) => this.#hear(feed, answer);
-    const stream = this.#running.services.open(WATCH, hear, user);
+    const onAnswer = (/** @type {import('./calls.js').Answer} */ answer) =>
+      this.#onAnswer(feed, answer);
+    const stream = this.#running.services.open(WATCH, onAnswer, user);
     /** @type {Feed} */
     const feed = { name, watchers: new Set(), from: next, next, stream };
     if (isNew) feed.creator = watcher;
@@ -89,7 +90,7 @@ export class Feeds {
   }
 
   /** @param {Feed} feed @param {import('./calls.js').Answer} answer */
-  #hear(feed, answer) {
+  #onAnswer(feed, answer) {
     const { header, created, canceled, events } = JSON.parse(
       answer.code === 0 ? answer.text : '{"canceled":true}',
     );
@@ -101,12 +102,12 @@ export class Feeds {
     if (created) {
       this.clusterId = header.cluster_id;
       feed.from = feed.next ||= Number(header.revision) + 1;
-      feed.creator?.hear(answer.text);
+      feed.creator?.onAnswer(answer.text);
     } else if (events) {
       const [text, next] = [JSON.stringify({ events }), Number(events.at(-1).kv.mod_revision) + 1];
       feed.from = feed.next = next;
       // One watcher's event may fill its socket, and so remove others, which count as having it.
-      for (const watcher of [...feed.watchers]) watcher.hear(text);
+      for (const watcher of [...feed.watchers]) watcher.onAnswer(text);
     } else {
       feed.next = Math.max(feed.next, Number(header.revision) + 1);
     }

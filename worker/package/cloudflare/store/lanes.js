@@ -8,7 +8,7 @@ export class Lanes {
   /** @type {Map<string, { lane: string, start?: Promise<unknown>, end?: Promise<unknown> }>} By client. */
   #last = new Map();
 
-  /** @template T @param {{ client: string, lane: string }} place @param {() => Promise<T>} write */
+  /** @template T @param {{ client: string, lane: string }} sequenceNumber @param {() => Promise<T>} write */
   run({ client, lane }, write) {
     const before = this.#last.get(client);
     const start = before?.lane === lane ? before.start : before?.end;

@@ -68,11 +68,11 @@ export function checkSize(limits, { key, name, value }) {
 export class Rates {
   /** @type {Map<string, { left: number, at: number }>} The least recently used first. */
   #buckets = new Map();
-  #roster;
+  #registry;
 
-  /** @param {import('./roster.js').Roster} roster */
-  constructor(roster) {
-    this.#roster = roster;
+  /** @param {import('./presence-registry.js').PresenceRegistry} registry */
+  constructor(registry) {
+    this.#registry = registry;
   }
 
   /** The time until a holder may write again. @param {TokenLimits} [limits] */
@@ -95,7 +95,7 @@ export class Rates {
   charge(limits, path, { resumes, key }) {
     const limit = limits?.writesPerSecond;
     if (limit === undefined) return;
-    const isReturn = resumes === true && this.#roster.has(toBase64(bytesOf(key)));
+    const isReturn = resumes === true && this.#registry.has(toBase64(bytesOf(key)));
     const upkeep = isReturn ? 'presence' : UPKEEP.test(path) && 'leases';
     const rate = upkeep ? Math.max(UPKEEP_PER_WRITE * limit, UPKEEP_MIN) : limit;
     const [name, now] = [`${upkeep} ${rate} ${limits?.holder}`, Date.now()];

@@ -31,7 +31,7 @@ const DEAD_MS = 30_000;
 /** The time after which the store that runs in a crowded heap lets another one run. */
 const TURN_MS = 1000;
 /** The time after which a call or a transfer that finds no memory is refused. */
-const [CALL_PATIENCE_MS, TRANSFER_PATIENCE_MS] = [10_000, 60_000];
+const [CALL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS] = [10_000, 60_000];
 
 /**
  * @typedef {object} Member
@@ -79,7 +79,7 @@ export class Resident {
   #calls = 0;
   #ownCalls = 0;
   #usedAt = 0;
-  #callQueue = new MemoryQueue(CALL_PATIENCE_MS, 'calls');
+  #callQueue = new MemoryQueue(CALL_TIMEOUT_MS, 'calls');
 
   /** @param {string} id */
   constructor(id) {
@@ -195,7 +195,7 @@ export class Resident {
       return fits;
     };
     // Each transfer has its own queue, because a restore may wait for a backup of the same store.
-    await new MemoryQueue(TRANSFER_PATIENCE_MS, 'backups, restores and uploads').enter(begin);
+    await new MemoryQueue(TRANSFER_TIMEOUT_MS, 'backups, restores and uploads').enter(begin);
     return () => void transfers.delete(transfer);
   }
 

@@ -54,10 +54,10 @@ export class Presences {
   /** @type {Map<string, Set<Presence>>} By key. */
   #sockets = new Map();
 
-  /** @param {import('./running.js').Running} running @param {import('./roster.js').Roster} roster */
-  constructor(running, roster) {
+  /** @param {import('./running.js').Running} running @param {import('./presence-registry.js').PresenceRegistry} registry */
+  constructor(running, registry) {
     this.#running = running;
-    this.roster = roster;
+    this.registry = registry;
   }
 
   /** @param {string} key @param {Presence} presence */
@@ -87,7 +87,7 @@ export class Presences {
     return this.#inTurn(async () => {
       await this.#revokeIfEmpty();
       // The row comes first, so that no crash leaves a key that nobody checks.
-      const isNew = this.roster.add(key, caller.expires);
+      const isNew = this.registry.add(key, caller.expires);
       const put = [{ request_put: { key, value, lease: LEASE } }];
       const txn = resumes ? { compare: [isMissing(key)], success: put } : { success: put };
       try {
@@ -110,7 +110,7 @@ export class Presences {
     await this.#running.writes.check(caller, deletionOf(key));
     this.dismiss(identity);
     await this.#inTurn(async () => {
-      if (this.roster.isEmpty) return;
+      if (this.registry.isEmpty) return;
       if (![...(this.#sockets.get(key) ?? [])].some((one) => one.isOpen))
         await this.#delete([key], caller);
     });
@@ -120,16 +120,16 @@ export class Presences {
   /** Does the work that the roster's check has found. */
   async tidy() {
     const deleteSome = async () => {
-      const keys = this.roster.overdue(BATCH);
+      const keys = this.registry.overdue(BATCH);
       if (keys.length > 0) await this.#delete(keys);
       return keys.length > 0;
     };
     // Arrivals come between the batches.
     while (await this.#inTurn(deleteSome));
     await this.#inTurn(async () => {
-      if (!this.roster.isRenewalDue) return;
+      if (!this.registry.isRenewalDue) return;
       await this.#call('lease/keepalive', { ID: LEASE }).catch(warnIfRefused);
-      this.#noteRenewal();
+      this.#scheduleRenewal();
     });
   }
 
@@ -146,12 +146,12 @@ export class Presences {
       if (Object(error).code !== Code.NotFound) throw error;
     }
     await this.#call('lease/grant', { ID: LEASE, TTL: LEASE_SECONDS });
-    this.#noteRenewal();
+    this.#scheduleRenewal();
     return this.#write('kv/txn', txn, caller);
   }
 
-  #noteRenewal() {
-    this.roster.renewAt(Date.now() + (LEASE_SECONDS * 1000) / 2);
+  #scheduleRenewal() {
+    this.registry.renewAt(Date.now() + (LEASE_SECONDS * 1000) / 2);
   }
 
   /** @param {string[]} keys @param {Caller} [caller] none if their sockets have ended */
@@ -168,13 +168,13 @@ export class Presences {
   async #forget(keys) {
     // A member that has stopped may belong to the history before a restore.
     if (!this.#running.host.runs) return;
-    this.roster.remove(keys);
+    this.registry.remove(keys);
     await this.#revokeIfEmpty();
   }
 
   /** Ends the lease, if there is one. In a store with users it is left to expire. */
   async #revokeIfEmpty() {
-    if (!this.roster.isEmpty) return;
+    if (!this.registry.isEmpty) return;
     await this.#write('lease/revoke', { ID: LEASE }).catch((error) => {
       if (error.code === Code.Unavailable) throw error;
     });
@@ -252,7 +252,7 @@ export class Presence {
     this.#all.register(key, this);
     const revision = await this.#all.arrive(put, request.resumes === true, caller);
     connection.sendResult('{"present":true}');
-    if (!connection.isOpen) return this.#all.roster.noteClose(key);
+    if (!connection.isOpen) return this.#all.registry.onSocketClose(key);
     return this.#watchKey(key, revision + 1);
   }
 
@@ -263,7 +263,7 @@ export class Presence {
   }
 
   /** Notes a ping that the platform has not answered by itself. */
-  hearPing() {
+  onPing() {
     if (this.#state) this.#connection.save(Object.assign(this.#state, { heardAt: Date.now() }));
   }
 
@@ -276,7 +276,7 @@ export class Presence {
   }
 
   end() {
-    if (this.#state) this.#all.roster.noteClose(this.#state.key);
+    if (this.#state) this.#all.registry.onSocketClose(this.#state.key);
     this.#forget();
   }
 
@@ -289,11 +289,11 @@ export class Presence {
   /** Closes the socket when its key is deleted, so that its client puts it again. @param {string} key @param {number} revision */
   #watchKey(key, revision) {
     const connection = this.#connection;
-    const hear = (/** @type {import('./calls.js').Answer} */ { code, text }) => {
+    const onAnswer = (/** @type {import('./calls.js').Answer} */ { code, text }) => {
       const { events, canceled } = code === 0 ? JSON.parse(text) : { events: 0, canceled: true };
       if (events || canceled) connection.close(KEY_LOST);
     };
-    this.#watch = connection.running.services.open(WATCH, hear, undefined);
+    this.#watch = connection.running.services.open(WATCH, onAnswer, undefined);
     const create = { key, start_revision: revision, filters: ['NOPUT'] };
     this.#watch.say(JSON.stringify({ create_request: create }));
   }

@@ -155,10 +155,10 @@ export class Reaction {
   #watchFailedKey() {
     const key = this.cursor.failure?.key;
     if (!key || this.#failedWatch) return;
-    const hear = (/** @type {Answer} */ { code, text }) => {
+    const onAnswer = (/** @type {Answer} */ { code, text }) => {
       if (code === 0 && JSON.parse(text).events && !this.#isStopped) this.#watch();
     };
-    const stream = (this.#failedWatch = this.#running.services.open(WATCH, hear, undefined));
+    const stream = (this.#failedWatch = this.#running.services.open(WATCH, onAnswer, undefined));
     stream.sayAsHost(JSON.stringify({ create_request: { key, filters: ['NOPUT'] } }));
   }
 
@@ -174,8 +174,8 @@ export class Reaction {
       fragment: true,
     };
     this.#delivered = 0;
-    const hear = (/** @type {Answer} */ answer) => this.#hear(answer);
-    this.#stream = this.#running.services.open(WATCH, hear, undefined);
+    const onAnswer = (/** @type {Answer} */ answer) => this.#onAnswer(answer);
+    this.#stream = this.#running.services.open(WATCH, onAnswer, undefined);
     this.#stream.sayAsHost(JSON.stringify({ create_request: create }));
   }
 
@@ -187,7 +187,7 @@ export class Reaction {
   }
 
   /** @param {Answer} answer */
-  #hear(answer) {
+  #onAnswer(answer) {
     this.#answers.push(answer);
     this.#waitingCharacters += answer.text.length;
     if (this.#waitingCharacters > WAITING_CHARACTERS) this.#stream?.hold(true);

@@ -114,7 +114,7 @@ export class Reactions {
   }
 
   /** Sets the alarm, which becomes durable with the write. */
-  noteWrite() {
+  onWrite() {
     if (this.#guardAt !== undefined || this.#isStopped) return;
     this.#guardAt = Date.now() + GUARD_MS;
     this.#running.setAlarm();
@@ -203,7 +203,7 @@ export class Reactions {
     try {
       await work();
       const revision = await this.#running.revision().catch(() => Infinity);
-      if (this.#all.some((reaction) => reaction.lags(revision))) this.noteWrite();
+      if (this.#all.some((reaction) => reaction.lags(revision))) this.onWrite();
     } finally {
       this.#checks -= 1;
     }

@@ -131,7 +131,7 @@ export class Receipts {
   }
 
   /** Notes that the member saves a file, which may have any write that is at work. */
-  async noteFileSave() {
+  async onFileSave() {
     this.#fileSaves += 1;
     const due = [...this.#unsaved];
     const isOpen = () => due.some((save) => this.#unsaved.has(save));

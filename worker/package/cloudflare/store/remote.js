@@ -39,7 +39,7 @@ export class Remote {
   #placement;
   /** @type {{ stub: any, calls: number } | undefined} The stub of the calls under way. */
   #shared;
-  #sequence = new Sequence((place) => this.#followUp(place));
+  #sequence = new Sequence((sequenceNumber) => this.#followUp(sequenceNumber));
 
   /**
    * @param {import('../index.js').Stores} stores
@@ -98,9 +98,9 @@ export class Remote {
    *   before it is `ready`
    */
   write(lane, method, args, { user, ready, options } = {}) {
-    const answer = this.#sequence.send(lane, async (place) => {
+    const answer = this.#sequence.send(lane, async (sequenceNumber) => {
       if (ready) await ready;
-      return this.call(method, [...args, place, options], user);
+      return this.call(method, [...args, sequenceNumber, options], user);
     });
     // Later writes wait for this one, even if its caller has stopped waiting.
     extendRequest(answer);
@@ -146,7 +146,7 @@ export class Remote {
     /** @type {string[]} The requests from before the socket is open. */
     const early = requests ? [requests] : [];
     /** @type {unknown} */
-    let heard;
+    let handled;
     const say = (/** @type {string} */ text) => {
       if (!socket) early.push(text);
       else if (socket.readyState === WebSocket.OPEN) socket.send(text);
@@ -165,8 +165,8 @@ export class Remote {
     const read = (/** @type {MessageEvent} */ { data }) => {
       pulse.hear();
       if (isOver || data === ALIVE) return;
-      if (data.startsWith(MARKER)) Promise.resolve(heard).then(() => say(data));
-      else heard = hear(data);
+      if (data.startsWith(MARKER)) Promise.resolve(handled).then(() => say(data));
+      else handled = hear(data);
     };
     this.fetch(path, { Upgrade: 'websocket' }, { user })
       .then(async (response) => {
@@ -186,11 +186,11 @@ export class Remote {
     return { say, end };
   }
 
-  /** The write waits in the object, so a refusal says nothing of it. @param {import('./sequence.js').Place} place */
-  async #followUp(place) {
+  /** The write waits in the object, so a refusal says nothing of it. @param {import('./sequence.js').SequenceNumber} sequenceNumber */
+  async #followUp(sequenceNumber) {
     for (let pauseMs = FOLLOW_UP_MS; ; pauseMs *= 2) {
       try {
-        return await this.call('kvorumFollowUp', [place]);
+        return await this.call('kvorumFollowUp', [sequenceNumber]);
       } catch (error) {
         if (!isKind(error, 'Overloaded') || pauseMs > ARRIVAL_MS / 2) throw error;
         await sleep(pauseMs, REAL_TIME);

@@ -70,7 +70,7 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
  * @property {import('../object/event-loop.js').EventLoop} loop
  * @property {import('./upkeep.js').Upkeep} upkeep
  * @property {import('./memory.js').Resident} resident
- * @property {import('./roster.js').Roster} roster
+ * @property {import('./presence-registry.js').PresenceRegistry} registry
  * @property {import('./limits.js').Rates} rates
  * @property {import('./alarm.js').Alarm} alarm
  * @property {import('./ending.js').Ending} ending
@@ -144,17 +144,17 @@ export class Running {
       noteExpiries: (first, last) => this.#reactions?.noteExpiries(first, last),
     };
     const { host, services } = hostWithServices(wasm, options, loop, (message) =>
-      this.#tell(message),
+      this.#onHostMessage(message),
     );
     this.host = host;
     this.services = services;
     /** @type {Presences} */
-    this.presences = new Presences(this, parts.roster);
+    this.presences = new Presences(this, parts.registry);
     /** @type {Sockets} */
     this.sockets = new Sockets(this, resident);
     this.rates = parts.rates;
     this.steps = upkeep.steps;
-    this.#files.onSave = () => void this.receipts.noteFileSave();
+    this.#files.onSave = () => void this.receipts.onFileSave();
     if (settings.reactions.length > 0) this.#reactions = new Reactions(this, parts, settings);
     /** @type {Writes} */
     this.writes = new Writes(this, settings.allow, this.#reactions?.chains);
@@ -261,12 +261,12 @@ export class Running {
     if (!writes || !this.#exists) return this.services.ask(path, body, user);
     const session = isOwn && reactionCalls.isRunning ? RESERVE_SESSION : CALLS;
     // The alarms of uploads and reactions must be durable with the write; and one that rings meanwhile may miss it.
-    this.archive?.noteChange();
-    this.#reactions?.noteWrite();
+    this.archive?.onChange();
+    this.#reactions?.onWrite();
     const answer = await this.services.ask(memberPath(path, body), body, user, undefined, session);
-    this.archive?.noteChange();
-    this.#reactions?.noteWrite();
-    this.sockets.noteChange();
+    this.archive?.onChange();
+    this.#reactions?.onWrite();
+    this.sockets.onChange();
     if (kindOfAnswer(answer) === 'NoSpace')
       return { ...answer, text: `${answer.text}: ${this.#whyFull()}` };
     if (answer.code !== 0 || !ending.pending) return answer;
@@ -296,7 +296,7 @@ export class Running {
     this.archive?.uploadIfDue();
     const wake = () => this.host.wake();
     await (this.#reactions ? this.#reactions.alarm(wake) : wake());
-    await this.#noteChange();
+    await this.#onChange();
   }
 
   /** Runs an upload to the archive. @template T @param {() => Promise<T>} work */
@@ -390,15 +390,15 @@ export class Running {
   }
 
   /** @param {any} message */
-  #tell(message) {
+  #onHostMessage(message) {
     switch (message.type) {
       case 'alarm':
-        this.#noteChange();
+        this.#onChange();
         this.setAlarm();
         break;
       case 'report':
         // The web UI writes past `ask`.
-        if (this.#consoles) this.#noteChange();
+        if (this.#consoles) this.#onChange();
         break;
       case 'halted':
       case 'failed':
@@ -413,10 +413,10 @@ export class Running {
   }
 
   /** The store may have changed without a call, for example because a lease has ended. */
-  async #noteChange() {
-    this.sockets.noteChange();
+  async #onChange() {
+    this.sockets.onChange();
     const checked = this.#reactions?.check();
-    this.archive?.noteRevision(await this.revision().catch(() => 0));
+    this.archive?.onRevision(await this.revision().catch(() => 0));
     await checked;
   }
 }

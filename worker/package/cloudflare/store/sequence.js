@@ -9,7 +9,7 @@ import { unknownOutcome } from '../../client/outcome.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
- * @typedef {{ client: string, lane: string, number: number, after?: number }} Place
+ * @typedef {{ client: string, lane: string, number: number, after?: number }} SequenceNumber
  * @typedef {{ number: number, previous?: Write, calledAt: number, hasEnded: boolean }} Write
  */
 
@@ -25,23 +25,28 @@ export class Sequence {
   /** The number of the last write that has succeeded. No earlier one can begin any more. */
   #succeeded = 0;
 
-  /** @param {(place: Place) => Promise<Answer>} followUp asks for the answer to a write that waits */
+  /** @param {(sequenceNumber: SequenceNumber) => Promise<Answer>} followUp asks for the answer to a write that waits */
   constructor(followUp) {
     this.#followUp = followUp;
   }
 
-  /** @param {string} lane @param {(place: Place) => Promise<Answer>} call */
+  /** @param {string} lane @param {(sequenceNumber: SequenceNumber) => Promise<Answer>} call */
   async send(lane, call) {
     const client = (this.#client ||= crypto.randomUUID());
     const number = (this.#last?.number ?? 0) + 1;
     /** @type {Write} */
     const write = { number, previous: this.#last, calledAt: Date.now(), hasEnded: false };
     this.#last = write;
-    const place = () => ({ client, lane, number, after: this.#unlinkEnded(write)?.number });
+    const sequenceNumber = () => ({
+      client,
+      lane,
+      number,
+      after: this.#unlinkEnded(write)?.number,
+    });
     try {
-      let answer = await call(place());
+      let answer = await call(sequenceNumber());
       while ('isWaiting' in answer) {
-        answer = await this.#followUp(place()).catch(({ message }) => {
+        answer = await this.#followUp(sequenceNumber()).catch(({ message }) => {
           throw unknownOutcome(message);
         });
       }

@@ -50,7 +50,7 @@ const VERSION = {
   storage: ETCD_CLUSTER_VERSION,
 };
 /** A socket for which more waits in the Worker is full. It does not tell when it has room, so it is looked at. */
-const [WAITING_BYTES, ROOM_EVERY_MS] = [256 * 1024, 50];
+const [WAITING_BYTES, DRAIN_POLL_MS] = [256 * 1024, 50];
 
 /** @type {typeof import('../index.js').serveApi} */
 export async function serveApi(request, stores, options) {
@@ -175,7 +175,7 @@ async function connectSocket(request, remote, path) {
   /** @type {Promise<void> | undefined} */
   let draining;
   const drain = async () => {
-    do await sleep(ROOM_EVERY_MS, REAL_TIME);
+    do await sleep(DRAIN_POLL_MS, REAL_TIME);
     while (isOpen() && ours.bufferedAmount > WAITING_BYTES);
     draining = undefined;
   };

@@ -55,7 +55,7 @@ import { Watches } from './watches.js';
  * @property {() => void} resume
  * @property {(isHeld: boolean) => void} hold
  * @property {() => unknown} end
- * @property {() => void} [hearPing]
+ * @property {() => void} [onPing]
  */
 
 /** A socket for which more waits gets no events until it has read half of that. */
@@ -196,12 +196,12 @@ export class Sockets {
    * @param {WebSocket} socket
    * @param {string | ArrayBuffer} message
    */
-  async hear(socket, message) {
+  async onMessage(socket, message) {
     if (closedByStore.has(socket)) return;
     const isResumed = this.#connections.has(socket);
     const connection = this.#connection(socket);
     if (!isResumed) connection.resume();
-    await connection.hear(message);
+    await connection.onMessage(message);
   }
 
   /** Resolves when a socket's requests are served, if any still wait. @param {WebSocket} socket */
@@ -215,7 +215,7 @@ export class Sockets {
   }
 
   /** Lets quiet watches learn the new revision soon. Without that, they would resume in compacted history. */
-  noteChange() {
+  onChange() {
     if (this.#timer || this.#connections.size === 0 || !this.#running.host.runs) return;
     const rest = this.#round.length > 0 ? 0 : this.#lastRound + PROGRESS_EVERY_MS - Date.now();
     const step = async () => {
@@ -231,7 +231,7 @@ export class Sockets {
   }
 
   /** Throws if the store has no room for another watch. */
-  checkRoomForWatch() {
+  checkWatchCapacity() {
     let bytes = 0;
     for (const { task } of this.#connections.values()) bytes += hasWatches(task) ? task.bytes : 0;
     if (bytes > ALL_WATCHES_BYTES) {
@@ -281,7 +281,7 @@ export class Sockets {
     // The store may have changed during the round, and the member does not answer for watches that
     // still read the history.
     const latest = await this.#running.revision();
-    if (this.#round.length > 0 || this.#lagging(latest).length > 0) this.noteChange();
+    if (this.#round.length > 0 || this.#lagging(latest).length > 0) this.onChange();
   }
 
   /** @param {number} revision */
@@ -308,18 +308,18 @@ export class Connection {
   /** Whether the client takes pieces, and waits for as long as its socket makes progress. */
   takesPieces = false;
   #socket;
-  #whenClosed;
+  #onClose;
   /** @type {Attachment} */
   #attachment;
   /** @type {Promise<unknown>} The last request: each waits for the one before it. */
   #last = Promise.resolve();
   #queued = { requests: 0, bytes: 0 };
 
-  /** @param {Running} running @param {WebSocket} socket @param {() => void} whenClosed */
-  constructor(running, socket, whenClosed) {
+  /** @param {Running} running @param {WebSocket} socket @param {() => void} onClose */
+  constructor(running, socket, onClose) {
     this.running = running;
     this.#socket = socket;
-    this.#whenClosed = whenClosed;
+    this.#onClose = onClose;
     this.#attachment = socket.deserializeAttachment();
     const { caller, path, state } = this.#attachment;
     this.caller = caller;
@@ -364,13 +364,13 @@ export class Connection {
   }
 
   /** @param {string | ArrayBuffer} message */
-  async hear(message) {
+  async onMessage(message) {
     const bytes = typeof message === 'string' ? message.length : message.byteLength;
     if (bytes > REQUEST_BYTES) return this.close(refusal(tooLarge()));
     const text = typeof message === 'string' ? message : new TextDecoder().decode(message);
     // A ping gets here if a subclass has replaced the auto-response since the socket was accepted.
     if (text === PING) {
-      this.task?.hearPing?.();
+      this.task?.onPing?.();
       return this.isOpen ? this.#socket.send(ALIVE) : undefined;
     }
     if (text.startsWith(MARKER)) return this.#acknowledge(text);
@@ -467,7 +467,7 @@ export class Connection {
   /** Ends all work for the socket, and leaves the socket as it is. */
   forget() {
     this.isClosed = true;
-    this.#whenClosed();
+    this.#onClose();
   }
 
   /** @param {string} text */
@@ -519,6 +519,6 @@ export class Connection {
     if (!this.isHeld || this.waiting > WAITING_BYTES / 2) return;
     this.isHeld = false;
     this.task?.hold(false);
-    this.running.sockets.noteChange();
+    this.running.sockets.onChange();
   }
 }

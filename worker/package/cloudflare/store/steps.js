@@ -44,7 +44,7 @@ export class Steps {
   }
 
   /** Notes an incoming call, a message or an alarm, each of which renews the CPU time. */
-  noteEvent() {
+  onEvent() {
     this.#steps = 0;
     this.#syncs = 0;
     this.#maxSteps = MAX_STEPS;

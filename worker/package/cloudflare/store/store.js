@@ -41,7 +41,7 @@ import {
   replacement,
   revisionAfterExpiry,
 } from './restore.js';
-import { Roster, presentKeys } from './roster.js';
+import { PresenceRegistry, presentKeys } from './presence-registry.js';
 import { Running } from './running.js';
 import { refuse } from './serve.js';
 import { acceptSocket, closeSocket, isOwnSocket, isWaiting } from './sockets.js';
@@ -51,7 +51,7 @@ import { backUp, transfer } from './transfers.js';
 import { Upkeep } from './upkeep.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
-/** @typedef {import('./sequence.js').Place} Place */
+/** @typedef {import('./sequence.js').SequenceNumber} SequenceNumber */
 /** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
 
 // After the first code `live()` reads its keys again, and after the second one it ends.
@@ -119,7 +119,7 @@ export class Store extends DurableObject {
     this.#alarm = new Alarm(ctx);
     const loop = new EventLoop(ctx);
     const upkeep = new Upkeep(ctx, tables, resident, this.#alarm, loop);
-    const roster = new Roster(ctx, this.#alarm);
+    const registry = new PresenceRegistry(ctx, this.#alarm);
     this.#parts = {
       ctx,
       env,
@@ -127,8 +127,8 @@ export class Store extends DurableObject {
       loop,
       resident,
       upkeep,
-      roster,
-      rates: new Rates(roster),
+      registry,
+      rates: new Rates(registry),
       alarm: this.#alarm,
       ending: new Ending(),
       reactionCalls: new ReactionCalls(),
@@ -155,7 +155,7 @@ export class Store extends DurableObject {
    * @param {Caller} caller
    * @param {string} path
    * @param {string} body
-   * @param {{ range?: Uint8Array } | Place} [more] the same read in protobuf, or the place of a write
+   * @param {{ range?: Uint8Array } | SequenceNumber} [more] the same read in protobuf, or the place of a write
    */
   kvorumCall(caller, path, body, more = {}) {
     return this.#onTime(caller, mayStartLease(path, body), () => {
@@ -169,9 +169,9 @@ export class Store extends DurableObject {
     });
   }
 
-  /** @param {Caller} _ @param {Place} place that of a write which has had to wait */
-  kvorumFollowUp(_, place) {
-    return this.#arrivals.followUp(place);
+  /** @param {Caller} _ @param {SequenceNumber} sequenceNumber that of a write which has had to wait */
+  kvorumFollowUp(_, sequenceNumber) {
+    return this.#arrivals.followUp(sequenceNumber);
   }
 
   /**
@@ -197,15 +197,15 @@ export class Store extends DurableObject {
    * wait for it as those of all clients do.
    *
    * @param {Caller} caller
-   * @param {Place} place
+   * @param {SequenceNumber} sequenceNumber
    * @param {() => Promise<import('./calls.js').Answer>} begin
    * @param {{ hasStream?: boolean }} [options]
    */
-  #beginAt(caller, place, begin, options) {
-    if (!caller.isOwn) this.#parts.upkeep.steps.noteEvent();
+  #beginAt(caller, sequenceNumber, begin, options) {
+    if (!caller.isOwn) this.#parts.upkeep.steps.onEvent();
     const inLane = async () =>
-      (await this.#lanes.run(place, async () => ({ answer: begin() }))).answer;
-    return this.#onTime(caller, false, () => this.#arrivals.admit(place, inLane, options));
+      (await this.#lanes.run(sequenceNumber, async () => ({ answer: begin() }))).answer;
+    return this.#onTime(caller, false, () => this.#arrivals.admit(sequenceNumber, inLane, options));
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body @param {Uint8Array} [range] */
@@ -233,19 +233,19 @@ export class Store extends DurableObject {
     }
   }
 
-  /** @param {Caller} caller @param {ReadableStream} file @param {Place} place @param {ReplaceOptions} [options] */
-  kvorumRestore(caller, file, place, options) {
+  /** @param {Caller} caller @param {ReadableStream} file @param {SequenceNumber} sequenceNumber @param {ReplaceOptions} [options] */
+  kvorumRestore(caller, file, sequenceNumber, options) {
     const restore = () =>
       this.#inTurn((release) =>
         this.#restore(caller.store, fromBackup(this.ctx, file), release, options),
       );
-    return this.#beginAt(caller, place, restore, { hasStream: true });
+    return this.#beginAt(caller, sequenceNumber, restore, { hasStream: true });
   }
 
-  /** @param {Caller} caller @param {string} from @param {string} moment @param {Place} place @param {ReplaceOptions} [options] */
-  kvorumRestoreArchive(caller, from, moment, place, options) {
+  /** @param {Caller} caller @param {string} from @param {string} moment @param {SequenceNumber} sequenceNumber @param {ReplaceOptions} [options] */
+  kvorumRestoreArchive(caller, from, moment, sequenceNumber, options) {
     const restore = () => this.#restoreArchive(caller.store, from, moment, options);
-    return this.#beginAt(caller, place, restore);
+    return this.#beginAt(caller, sequenceNumber, restore);
   }
 
   /** @param {string} store @param {string} from @param {string} moment @param {ReplaceOptions} [options] */
@@ -267,7 +267,7 @@ export class Store extends DurableObject {
     const upload = async () => {
       if (!settingsOf(this.options(store)).archive) throw noArchive(store);
       if (restoresNext || (onlyIfExists && !readFields(this.ctx))) return {};
-      if (!isOwn) this.#parts.upkeep.steps.noteEvent();
+      if (!isOwn) this.#parts.upkeep.steps.onEvent();
       return transfer(this.#parts, 'upload', async () => {
         const running = await this.#event(() => this.#run(store), isOwn);
         if (!running.archive) throw noArchive(store);
@@ -278,9 +278,9 @@ export class Store extends DurableObject {
     return this.#onTime(caller, false, () => answered(upload));
   }
 
-  /** @param {Caller} caller @param {Place} place @param {ReplaceOptions} [options] */
-  kvorumDestroy(caller, place, options) {
-    return this.#beginAt(caller, place, () => this.#destroy(options));
+  /** @param {Caller} caller @param {SequenceNumber} sequenceNumber @param {ReplaceOptions} [options] */
+  kvorumDestroy(caller, sequenceNumber, options) {
+    return this.#beginAt(caller, sequenceNumber, () => this.#destroy(options));
   }
 
   /** @param {ReplaceOptions} [options] */
@@ -331,14 +331,14 @@ export class Store extends DurableObject {
 
   /** @param {{ isRetry?: boolean, scheduledTime?: number }} [info] */
   async #ring(info) {
-    const { upkeep, resident, roster } = this.#parts;
+    const { upkeep, resident, registry } = this.#parts;
     const isRetry = Boolean(info?.isRetry);
-    upkeep.steps.noteEvent();
+    upkeep.steps.onEvent();
     resident.touch();
-    const isForMember = this.#alarm.noteRing(isRetry, info?.scheduledTime);
+    const isForMember = this.#alarm.onAlarm(isRetry, info?.scheduledTime);
     // The check has set the next alarm, which tries again.
     const tidied =
-      roster.check() &&
+      registry.check() &&
       this.#event(async () => (await this.#runIfExists())?.presences.tidy()).catch((error) =>
         console.warn('kvorum: a store deletes the keys of presence later:', error.message),
       );
@@ -346,7 +346,7 @@ export class Store extends DurableObject {
     return upkeep.alarm(isRetry, async () => {
       if (!this.#replacing && !readFields(this.ctx)) removeIncoming(this.#parts);
       await (await this.#event(() => this.#runIfExists()))?.alarm();
-      this.#alarm.noteWoken();
+      this.#alarm.onMemberWoken();
       await tidied;
     });
   }
@@ -354,18 +354,18 @@ export class Store extends DurableObject {
   /** @param {WebSocket} socket @param {string | ArrayBuffer} message */
   async webSocketMessage(socket, message) {
     if (socket.readyState !== WebSocket.OPEN) return;
-    let noteDelivery = () => {};
-    this.#deliveries.set(socket, new Promise((resolve) => (noteDelivery = resolve)));
-    const hear = async () => {
+    let markDelivered = () => {};
+    this.#deliveries.set(socket, new Promise((resolve) => (markDelivered = resolve)));
+    const onMessage = async () => {
       const running = await this.#runIfExists();
-      noteDelivery();
-      await running?.sockets.hear(socket, message);
+      markDelivered();
+      await running?.sockets.onMessage(socket, message);
     };
     try {
-      await this.#event(hear, isOwnSocket(socket));
+      await this.#event(onMessage, isOwnSocket(socket));
     } catch (error) {
       closeSocket(socket, refusal(error));
-      noteDelivery();
+      markDelivered();
     }
   }
 
@@ -383,7 +383,7 @@ export class Store extends DurableObject {
       await this.#event(end, isOwnSocket(socket));
     } else if (keys.length > 0) {
       await this.#alarm.load();
-      for (const key of keys) this.#parts.roster.noteClose(key);
+      for (const key of keys) this.#parts.registry.onSocketClose(key);
     }
   }
 
@@ -408,7 +408,7 @@ export class Store extends DurableObject {
     const { upkeep, resident } = this.#parts;
     this.#alarm.renewIfLost();
     if (isOwn) return resident.useAsOwner(work);
-    upkeep.steps.noteEvent();
+    upkeep.steps.onEvent();
     return resident.use(work);
   }
 
@@ -454,7 +454,7 @@ export class Store extends DurableObject {
       const running = await this.#runIfExists().catch((error) => refusal(error).text);
       if (typeof running !== 'object') return running;
       // The store may have got its archive after its last change.
-      if ((await running.revision().catch(() => Infinity)) > 1) running.archive?.noteChange();
+      if ((await running.revision().catch(() => Infinity)) > 1) running.archive?.onChange();
       const failure = await running.archive?.uploadChanges();
       if (!running.isLost) return failure;
       throw new EtcdError(RESTARTED.code, `${RESTARTED.text}; nothing was changed`);
@@ -476,11 +476,11 @@ export class Store extends DurableObject {
    * Archives the store's data, and then replaces or deletes it. Returns the reason if the archive
    * lacks the last changes.
    *
-   * @param {import('./calls.js').Answer} news
+   * @param {import('./calls.js').Answer} reason
    * @param {() => unknown} work
    * @param {ReplaceOptions} [options]
    */
-  async #endHistory(news, work, { force = false } = {}) {
+  async #endHistory(reason, work, { force = false } = {}) {
     const failure = await this.#uploadChanges();
     if (failure && !force && this.#archiveOptions()?.required !== false) {
       throw new Error(
@@ -488,7 +488,7 @@ export class Store extends DurableObject {
           'To give up these changes, repeat the call with { force: true }',
       );
     }
-    await this.#parts.reactionCalls.endHistory(() => this.#whileStopped(news, work));
+    await this.#parts.reactionCalls.endHistory(() => this.#whileStopped(reason, work));
     return failure;
   }
 
@@ -525,7 +525,7 @@ export class Store extends DurableObject {
     const revision = await this.#parts.resident.hold(async () => {
       const running = await this.#run(name);
       // From now on the newest moment in the archive is of the restored history.
-      running.archive?.noteChange();
+      running.archive?.onChange();
       const restored = await revisionAfterExpiry(running);
       // After a failure, the keys of presence go with the next arrival, or with their lease.
       await settlesWithin(running.presences.dropRestored(), PRESENCE_WAIT_MS);
@@ -539,10 +539,10 @@ export class Store extends DurableObject {
   /**
    * Stops the member, does the work before any other event, and tells all sockets about it.
    *
-   * @param {import('./calls.js').Answer} news
+   * @param {import('./calls.js').Answer} reason
    * @param {() => unknown} work
    */
-  async #whileStopped(news, work) {
+  async #whileStopped(reason, work) {
     // An error within `blockConcurrencyWhile` would reset the object, and lose its text.
     const failure = await this.ctx.blockConcurrencyWhile(async () => {
       await this.#started?.catch(() => undefined);
@@ -554,7 +554,8 @@ export class Store extends DurableObject {
       if (!error) this.#defect = undefined;
       this.#parts.upkeep.reset();
       await this.#parts.upkeep.load();
-      for (const socket of this.ctx.getWebSockets()) closeSocket(socket, error ? RESTARTED : news);
+      for (const socket of this.ctx.getWebSockets())
+        closeSocket(socket, error ? RESTARTED : reason);
       return error;
     });
     if (failure) throw failure;

@@ -51,7 +51,7 @@ export class Upkeep {
     this.steps = new Steps(loop, resident, {
       review: (isLong) => this.review(isLong),
       paused: () => {
-        this.#noteProgress();
+        this.#recordProgress();
         this.#guard();
         this.#alarmBy(Date.now());
       },
@@ -90,7 +90,7 @@ export class Upkeep {
   /** Guards the long work that there is, and notes its progress. */
   review(isLong = false) {
     const { isBusy, requestedGeneration, finishedJobs } = this.member?.work() ?? {};
-    if (finishedJobs && finishedJobs !== this.#finishedJobs) this.#noteProgress();
+    if (finishedJobs && finishedJobs !== this.#finishedJobs) this.#recordProgress();
     this.#finishedJobs = finishedJobs ?? 0;
     if (isLong || isBusy || this.#tables.hasGarbage) this.#guard();
     if (requestedGeneration !== undefined) this.#save({ requestedGeneration });
@@ -167,7 +167,7 @@ export class Upkeep {
     this.#release();
   }
 
-  #noteProgress() {
+  #recordProgress() {
     this.#hasProgressed = true;
     if (this.#saved.attempts <= 1) return;
     this.#save({ attempts: 1 });
@@ -180,7 +180,7 @@ export class Upkeep {
       this.#isSweeping = false;
       if (!this.#tables.hasGarbage) return;
       this.#tables.sweep();
-      this.#noteProgress();
+      this.#recordProgress();
     });
   }
 

@@ -11,14 +11,14 @@ const ALL_BYTES = 4 * REQUEST_BYTES;
 const FIRST_ID = /^\[\{"id":(\d{1,15}),/;
 
 export class Uploads {
-  /** @type {Map<string, { assembly: Assembly, beganAt: number, heardAt: number, isOvertaken?: boolean }>} By session. */
+  /** @type {Map<string, { assembly: Assembly, beganAt: number, receivedAt: number, isOvertaken?: boolean }>} By session. */
   #open = new Map();
 
   /** The first request in a session's unfinished message, and how much has arrived. @param {string} session */
   of(session) {
     const upload = this.#open.get(session);
     const text =
-      upload && !upload.isOvertaken && Date.now() - upload.heardAt < DEADLINE_MS
+      upload && !upload.isOvertaken && Date.now() - upload.receivedAt < DEADLINE_MS
         ? upload.assembly.text
         : '';
     const [, id] = FIRST_ID.exec(text) ?? [];
@@ -32,7 +32,7 @@ export class Uploads {
     this.#open.delete(session);
     const message = assembly.add(piece);
     if ((message ?? assembly.text).length > REQUEST_BYTES) throw tooLarge();
-    if (message === undefined) this.#open.set(session, { assembly, beganAt, heardAt: now });
+    if (message === undefined) this.#open.set(session, { assembly, beganAt, receivedAt: now });
     this.#makeRoom(now);
     return message;
   }
@@ -45,13 +45,13 @@ export class Uploads {
 
   /** @param {number} now */
   #makeRoom(now) {
-    const uploads = [...this.#open].map(([session, { assembly, beganAt, heardAt }]) => {
+    const uploads = [...this.#open].map(([session, { assembly, beganAt, receivedAt }]) => {
       const bytes = assembly.text.length;
-      return { session, bytes, heardAt, rate: bytes / (now - beganAt + 1) };
+      return { session, bytes, receivedAt, rate: bytes / (now - beganAt + 1) };
     });
     let kept = 0;
-    for (const { session, bytes, heardAt } of uploads.sort((a, b) => b.rate - a.rate))
-      if (now - heardAt > DEADLINE_MS || (kept += bytes) > ALL_BYTES) this.#open.delete(session);
+    for (const { session, bytes, receivedAt } of uploads.sort((a, b) => b.rate - a.rate))
+      if (now - receivedAt > DEADLINE_MS || (kept += bytes) > ALL_BYTES) this.#open.delete(session);
   }
 }
 

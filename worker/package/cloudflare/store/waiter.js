@@ -18,7 +18,7 @@ import {
 import { deletionOf } from './rule.js';
 
 /**
- * @typedef {object} Place a key in the queue
+ * @typedef {object} QueuedKey a key in the queue
  * @property {string} name
  * @property {string} lease
  * @property {string} created the revision of the key's creation, which is its rank
@@ -45,22 +45,22 @@ export function checkQueueName(field) {
 /** @param {string} name @param {string} [rest] */
 const below = (name, rest = '') => concat([bytesOf(name), toBytes(`/${rest}`)]);
 
-/** @param {{ name: string, lease: string }} place */
+/** @param {{ name: string, lease: string }} queuedKey */
 const keyOf = ({ name, lease }) =>
   toBase64(below(name, BigInt.asUintN(64, BigInt(lease)).toString(16)));
 
 export class Waiter {
   #connection;
-  #place;
+  #queuedKey;
   #hasAsked;
   /** Ends the present wait for a deletion. */
   #interrupt = () => {};
 
-  /** @param {import('./sockets.js').Connection} connection @param {Place} [place] */
-  constructor(connection, place) {
+  /** @param {import('./sockets.js').Connection} connection @param {QueuedKey} [queuedKey] */
+  constructor(connection, queuedKey) {
     this.#connection = connection;
-    this.#place = place;
-    this.#hasAsked = Boolean(place);
+    this.#queuedKey = queuedKey;
+    this.#hasAsked = Boolean(queuedKey);
   }
 
   /** @param {string} text */
@@ -82,43 +82,43 @@ export class Waiter {
       lease,
       prev_kv: true,
     });
-    this.#place = {
+    this.#queuedKey = {
       name,
       lease,
       created: before?.create_revision ?? header.revision,
       written: header.revision,
     };
-    this.#connection.save(this.#place);
+    this.#connection.save(this.#queuedKey);
     if (this.#connection.isClosed) await this.end();
     else this.resume();
   }
 
   resume() {
-    if (this.#place)
-      this.#wait(this.#place).catch((error) => this.#connection.close(refusal(error)));
+    if (this.#queuedKey)
+      this.#wait(this.#queuedKey).catch((error) => this.#connection.close(refusal(error)));
   }
 
   hold() {}
 
   /** Leaves the queue, unless a later call with the same lease has taken the key over. */
   async end() {
-    const place = this.#place;
-    this.#place = undefined;
+    const queuedKey = this.#queuedKey;
+    this.#queuedKey = undefined;
     this.#interrupt();
-    if (!place) return;
-    const key = keyOf(place);
+    if (!queuedKey) return;
+    const key = keyOf(queuedKey);
     const txn = {
-      compare: [{ key, target: 'MOD', mod_revision: place.written }],
+      compare: [{ key, target: 'MOD', mod_revision: queuedKey.written }],
       success: [{ request_delete_range: { key } }],
     };
     // A key that cannot be deleted goes with its lease.
     await this.#write({ user: this.#connection.caller.user }, TXN, txn).catch(() => {});
   }
 
-  /** @param {Place} place */
-  async #wait(place) {
-    const { name, lease, created } = place;
-    const key = keyOf(place);
+  /** @param {QueuedKey} queuedKey */
+  async #wait(queuedKey) {
+    const { name, lease, created } = queuedKey;
+    const key = keyOf(queuedKey);
     const queue = {
       key: toBase64(below(name)),
       range_end: toBase64(endOfPrefix(below(name))),
@@ -135,7 +135,7 @@ export class Waiter {
       compare: [{ key, target: 'CREATE', create_revision: created }],
       success: [{ request_range: predecessor }],
     };
-    while (this.#place) {
+    while (this.#queuedKey) {
       const { header, succeeded, responses } = await this.#read(read);
       if (!succeeded) throw new EtcdError(Code.Unknown, 'mutex: session is expired');
       const [older] = responses[0].response_range.kvs ?? [];
@@ -148,7 +148,7 @@ export class Waiter {
           ? { header, leader: { name, key, rev: created, lease } }
           : { header, key };
       if (!this.#connection.send(JSON.stringify(answer))) return;
-      this.#place = undefined;
+      this.#queuedKey = undefined;
       this.#connection.save(undefined);
       await this.#connection.close();
     }
@@ -156,7 +156,7 @@ export class Waiter {
 
   /** Waits until one of the keys is deleted, or their history compacted. @param {string[]} keys @param {number} revision */
   async #deletion(keys, revision) {
-    if (!this.#place) return;
+    if (!this.#queuedKey) return;
     const { running, caller } = this.#connection;
     /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
     let stream;

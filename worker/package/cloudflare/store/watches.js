@@ -60,7 +60,7 @@ export class Watches {
         .filter(({ isResumed }) => !isResumed)
         .map((pending) => pending.watch);
       this.bytes = sizeOf([...this.#watches, ...created, watch]);
-      this.#connection.running.sockets.checkRoomForWatch();
+      this.#connection.running.sockets.checkWatchCapacity();
       if (this.bytes > STATE_BYTES) {
         throw new EtcdError(
           Code.InvalidArgument,
@@ -133,7 +133,7 @@ export class Watches {
     this.#stream ??= connection.running.services.open(
       WATCH,
       (/** @type {import('./calls.js').Answer} */ answer) => {
-        if (answer.code === 0) this.#hear(answer.text);
+        if (answer.code === 0) this.#onAnswer(answer.text);
         else connection.close(answer);
       },
       connection.caller.user,
@@ -142,7 +142,7 @@ export class Watches {
   }
 
   /** @param {string} text */
-  #hear(text) {
+  #onAnswer(text) {
     const response = JSON.parse(text);
     const { header, watch_id: id = '0', events } = response;
     const revision = Number(header?.revision ?? 0);
@@ -177,7 +177,7 @@ export class Watches {
     if (!response.canceled) {
       const next = watch.next || Number(response.header.revision) + 1;
       this.#watches.push({ ...watch, id: response.watch_id ?? '0', next });
-      this.#connection.running.sockets.noteChange();
+      this.#connection.running.sockets.onChange();
     }
     return [text];
   }

@@ -2,12 +2,12 @@
  * The transport of a client, which carries calls in etcd's JSON, and maybe in protobuf. client.js
  * describes its methods.
  */
-export interface Way {
+export interface Transport {
   readonly url?: string;
   /** They may change between two calls, so nobody keeps them. */
   readonly capabilities: Capabilities;
   call(path: string, request: object, signal?: AbortSignal, token?: string, write?: OwnWrite): Promise<any>;
-  stream(path: string, request: object, heard: Heard, token?: string): Stream;
+  stream(path: string, request: object, listener: StreamListener, token?: string): Stream;
   hold(more: number): void;
   close(): Promise<void>;
 }
@@ -68,7 +68,7 @@ export interface Encoded {
   message: object;
 }
 
-export interface Heard {
+export interface StreamListener {
   hear(response: any): void;
   lost(error: Error): void;
 }

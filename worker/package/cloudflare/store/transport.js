@@ -7,11 +7,11 @@ import { Code, EtcdError } from '../../client/error.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import { resultOf, tooLarge, waits } from './calls.js';
 
-/** @typedef {import('../../client/way.js').Way} Way */
+/** @typedef {import('../../client/transport.js').Transport} Transport */
 
-/** @implements {Way} */
-export class StoreWay {
-  /** @type {Way['capabilities']} An object of 0.5.0 reads only the JSON. */
+/** @implements {Transport} */
+export class StoreTransport {
+  /** @type {Transport['capabilities']} An object of 0.5.0 reads only the JSON. */
   capabilities = { isStore: true, order: 'lanes', takesProtobuf: 'offers' };
   #remote;
   /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
@@ -23,7 +23,7 @@ export class StoreWay {
     this.#remote = remote;
   }
 
-  /** @type {Way['call']} */
+  /** @type {Transport['call']} */
   async call(path, request, signal, user, write) {
     if (waits(path)) return this.#wait(path, request, signal, user);
     const body = JSON.stringify(request);
@@ -35,7 +35,7 @@ export class StoreWay {
     return abortable(answer, signal);
   }
 
-  /** @type {Way['stream']} */
+  /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }, user) {
     if (this.#isClosed) {
       queueMicrotask(() => lost(closed()));
@@ -72,7 +72,7 @@ export class StoreWay {
     for (const fail of this.#streams) fail(closed());
   }
 
-  /** A waiter that closes its socket leaves the queue. @type {Way['call']} */
+  /** A waiter that closes its socket leaves the queue. @type {Transport['call']} */
   #wait(path, request, signal, user) {
     /** @type {{ end(): unknown }} */
     let stream;

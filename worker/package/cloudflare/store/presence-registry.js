@@ -33,7 +33,7 @@ function presencesOf({ path, state }) {
 export const presentKeys = (socket) =>
   presencesOf(socket.deserializeAttachment()).map(({ key }) => key);
 
-export class Roster {
+export class PresenceRegistry {
   #ctx;
   #alarm;
 
@@ -85,7 +85,7 @@ export class Roster {
   }
 
   /** Notes that a socket of this key has closed. Others may still keep it. @param {string} key */
-  noteClose(key) {
+  onSocketClose(key) {
     const at = rounded(Date.now() + CLOSED_MS);
     // The check may have given the client more time already.
     const update = `UPDATE ${PRESENCE_TABLE} SET leaves_at = max(coalesce(leaves_at, 0), ?) WHERE key = ? RETURNING leaves_at`;
