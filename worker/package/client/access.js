@@ -21,14 +21,19 @@ const OPTIONS = {
   interactive: FLAG,
 };
 
-/** Checks the options of `connect`. `urls.map(connect)` passes an index instead. @param {ConnectOptions | number} options */
+/**
+ * Checks the options of `connect`. A number counts as no options, because `urls.map(connect)`
+ * passes the index as the second argument.
+ *
+ * @param {ConnectOptions | number} options
+ */
 export const connectOptions = (options) =>
   typeof options === 'number' ? {} : checkOptions('connect', options, OPTIONS);
 
 /**
  * @param {string | string[]} urls
  * @param {ConnectOptions} options
- * @param {Secured} [secured] creates a `fetch` with certificates, on platforms that support this
+ * @param {Secured} [secured] creates a `fetch` with certificates, if the platform supports it
  */
 export function accessTo(urls, options, secured) {
   const addresses = [urls].flat().map(parseAddress);
@@ -51,7 +56,13 @@ export function accessTo(urls, options, secured) {
   };
 }
 
-/** Whether the client may use one socket to a store. @param {URL[]} addresses @param {ConnectOptions} options */
+/**
+ * Whether the client may send all its calls over one WebSocket to a store. Throws if the options
+ * demand a socket together with something that only HTTP supports.
+ *
+ * @param {URL[]} addresses
+ * @param {ConnectOptions} options
+ */
 function maySocket(addresses, options) {
   const { interactive, socket = interactive || undefined, headers, fetch, ca, cert } = options;
   const needsHttp =
@@ -64,7 +75,11 @@ function maySocket(addresses, options) {
   return Boolean(!needsHttp && (socket ?? globalThis.document) && globalThis.WebSocket);
 }
 
-/** Parses a URL. The error of `URL` itself would quote its password. @param {string | URL} url */
+/**
+ * Parses a URL. It throws its own error, because that of `URL` would quote the password.
+ *
+ * @param {string | URL} url
+ */
 function parseAddress(url) {
   try {
     return new URL(url);

@@ -3,7 +3,7 @@
 import { tagOf } from './option-types.js';
 
 /**
- * Wraps a function that takes `count` arguments.
+ * Wraps a function so that it fails if the caller passes more than `count` arguments.
  *
  * @template {(...args: any[]) => any} F
  * @param {string} name
@@ -23,7 +23,13 @@ export function taking(name, count, callee) {
   return /** @type {F} */ (Object.defineProperty(checked, 'name', { value: name }));
 }
 
-/** Wraps the methods of an object. @template T @param {T} object @param {Record<string, number>} counts */
+/**
+ * Applies `taking` to the methods of an object. `counts` has the number of arguments of each.
+ *
+ * @template T
+ * @param {T} object
+ * @param {Record<string, number>} counts
+ */
 export function limitArguments(object, counts) {
   const methods = /** @type {any} */ (object);
   for (const [name, count] of Object.entries(counts))
@@ -31,9 +37,16 @@ export function limitArguments(object, counts) {
   return object;
 }
 
-/** Arrays, events and promises pass arguments to every callback. @param {any[]} args @param {number} count */
+/**
+ * Whether the caller has passed the surplus arguments on purpose. Array methods, events and
+ * promises pass arguments to every callback, and those must not cause an error.
+ *
+ * @param {any[]} args
+ * @param {number} count
+ */
 function isMeant(args, count) {
-  // A function such as `release` is often a callback itself. Only these two would be missed.
+  // A function without parameters, such as `release`, is often used as a callback. So only a
+  // function or a `signal` is refused, because the caller would rely on its effect.
   if (count === 0)
     return args.some((arg) => typeof arg === 'function' || Object.hasOwn(Object(arg), 'signal'));
   const isOfArray = typeof args[1] === 'number' && Array.isArray(args[2]);

@@ -1,13 +1,20 @@
-// The writes of a client of a server that have no answer yet: their memory, and warnings about them.
+// Accounts for the unanswered writes of a client of a server. It limits their memory, and warns if
+// they fall behind.
 
 import { Code, EtcdError } from './error.js';
 import { withOutcome } from './outcome.js';
 
-/** The memory for the writes of an interactive client, and what each takes beside its request. */
+/**
+ * The memory limit for the pending writes of an interactive client, and the overhead of one write
+ * in addition to its request.
+ */
 const [BYTES_MAX, WRITE_BYTES] = [32 * 1024 * 1024, 1024];
-/** Of a replaced put, only its promise is left. */
+/** The memory of a put that a newer one has replaced. Only its promise is left. */
 const REPLACED_BYTES = 128;
-/** The client warns when writes wait this long, although answers keep coming within half of it. */
+/**
+ * The client warns if writes wait this long while answers keep arriving, at most half of this time
+ * apart. The cause is then a backlog, and not an outage.
+ */
 const LAG_MS = 3000;
 
 /** @param {Event} event */
@@ -16,7 +23,7 @@ const confirmLeaving = (event) => event.preventDefault();
 export class Backlog {
   #isInteractive;
   #bytes = 0;
-  /** The times of the first and the last of the answers that have come without a break. */
+  /** The times of the first and the last answer in the current run of answers without a gap. */
   #answers = { from: 0, to: -Infinity };
   #hasWarned = false;
   #onUnload = { handleEvent: confirmLeaving };
@@ -26,14 +33,20 @@ export class Backlog {
     this.#isInteractive = isInteractive;
   }
 
-  /** Small writes are refused too, so that none goes ahead of a larger one that was refused. */
+  /**
+   * Throws if the backlog is full. It refuses small writes too, so that none overtakes a larger one
+   * that was refused.
+   */
   checkCapacity() {
     if (!this.#isInteractive || this.#bytes < BYTES_MAX) return;
     const text = `kvorum: ${BYTES_MAX >> 20} MiB of writes wait for the server; write again when they are sent`;
     throw withOutcome(new EtcdError(Code.ResourceExhausted, text, { kind: 'BacklogFull' }), true);
   }
 
-  /** @param {import('./write.js').Write} write @param {1 | -1} sign whether it begins or ends */
+  /**
+   * @param {import('./write.js').Write} write
+   * @param {1 | -1} sign 1 when the write is queued, -1 when it is settled
+   */
   count({ footprint, replaces }, sign) {
     this.#bytes += sign * (WRITE_BYTES + footprint.bytes + replaces * REPLACED_BYTES);
     const page = this.#isInteractive ? globalThis.document?.defaultView : undefined;

@@ -17,7 +17,8 @@ export function checkBackup(file) {
 }
 
 /**
- * Returns the function that reads the next part. A wrong checksum fails one of the last.
+ * Returns a function that reads the next part of the backup. The checksum is at the end of the
+ * file, so a wrong one fails only one of the last reads.
  *
  * @param {Awaited<ReturnType<typeof import('../generated/kvorum_sidecar.js').instantiate>>} sidecar
  * @param {BackupFile} file

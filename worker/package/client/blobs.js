@@ -1,4 +1,5 @@
-// A Blob or a File cannot be read within a call, and `JSON.stringify` makes `{}` of it.
+// Recognizes a Blob or a File, which cannot be a value: it can only be read asynchronously, and
+// `JSON.stringify` turns it into `{}`.
 
 export const BLOB_ADVICE =
   'To store a Blob or a File, put `await file.arrayBuffer()`, and get it with { bytes: true }';

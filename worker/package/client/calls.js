@@ -1,5 +1,5 @@
-// The calls of one client or namespace: it gives each to the session of the present user, and decodes
-// the answer.
+// The calls of one client or namespace. Passes each call to the session of the current user, and
+// decodes the answer.
 
 import { finishWrites } from './closing.js';
 import { checkIncrement } from './counter.js';
@@ -15,8 +15,8 @@ import { typedAnswer } from './values.js';
 
 /**
  * @typedef {import('./keys.js').Key} Key
- * @typedef {{ phase: 'open' | 'closed' | 'outlasting', locks: HeldLocks }} State calls that are
- *   `outlasting` go on while their client closes
+ * @typedef {{ phase: 'open' | 'closed' | 'outlasting', locks: HeldLocks }} State in the phase
+ *   `outlasting`, calls are still accepted while the client closes
  */
 
 export const CLOSED = 'this client is closed';
@@ -26,7 +26,10 @@ export class Calls {
   #owner;
   #state;
 
-  /** @param {import('./transport.js').Transport | Users} way @param {import('./time.js').Time} time */
+  /**
+   * @param {import('./transport.js').Transport | Users} way
+   * @param {import('./time.js').Time} time
+   */
   static on(way, time) {
     if (way instanceof Users) return new Calls(way, '');
     const { guest } = way.capabilities;
@@ -42,7 +45,7 @@ export class Calls {
     this.#owner = owner;
     this.#state = state;
     this.namespace = namespace;
-    /** Set if the user can change. */
+    /** The client's users, if `setUser` can change them. */
     this.users = owner instanceof Users ? owner : undefined;
     /** The transport for streams. */
     this.way = this.users ?? owner.session.way;
@@ -62,12 +65,12 @@ export class Calls {
     return new Calls(this.#owner, this.namespace + prefix, { phase: 'open', locks });
   }
 
-  /** Calls that stay with the present user. */
+  /** Returns calls that stay bound to the current user, even if the client's user changes. */
   pinned() {
     return new Calls({ session: this.session }, this.namespace, this.#state);
   }
 
-  /** Like `pinned`, for the calls that renew and release a lock. They also work during `close`. */
+  /** Like `pinned`, but the calls also work while the client closes, to renew and release locks. */
   outlasting() {
     const { session, namespace, locks } = this;
     return new Calls({ session }, namespace, { phase: 'outlasting', locks });
@@ -76,7 +79,7 @@ export class Calls {
   /**
    * Refuses further calls. Returns a promise if there are writes or locks to wait for.
    *
-   * @param {boolean} endsSession false for a namespace, which shares it
+   * @param {boolean} endsSession false for a namespace, which shares the session of its client
    * @param {AbortSignal} giveUp ends the wait
    */
   close(endsSession, giveUp) {
@@ -86,7 +89,7 @@ export class Calls {
     if (!endsSession) return finished;
     const end = () => this.session.end(closed());
     if (!finished) return end();
-    // An interrupted call for a lock may have taken it, so this error has no `notApplied`.
+    // An interrupted call may already have taken its lock, so this error has no `notApplied`.
     this.session.beginClosing(new EtcdError(Code.Canceled, CLOSED));
     return finished.then(end);
   }
@@ -105,13 +108,23 @@ export class Calls {
     return this.#send(call).then((answer) => typedAnswer(decode(method, answer, form), type));
   }
 
-  /** Makes a call in etcd's JSON. @param {string} path @param {object} given @param {AbortSignal | undefined} signal @param {boolean} isRead */
+  /**
+   * Makes a call in etcd's JSON.
+   *
+   * @param {string} path
+   * @param {object} given
+   * @param {AbortSignal | undefined} signal
+   * @param {boolean} isRead
+   */
   async json(path, given, signal, isRead) {
     const request = addPrefixes(this.namespace, path, given);
     return stripPrefixes(this.namespace, path, await this.#send({ path, request, signal, isRead }));
   }
 
-  /** @param {import('../index.js').Data} key @param {import('../index.js').IncrementOptions} options */
+  /**
+   * @param {import('../index.js').Data} key
+   * @param {import('../index.js').IncrementOptions} options
+   */
   async increment(key, options) {
     const request = checkIncrement(btoa(prefixed(this.namespace, keyOf(key))), options);
     return this.#send({ path: '/v3/kv/put', request, signal: options.signal, isIncrement: true });
@@ -124,7 +137,7 @@ export class Calls {
     const { session } = this;
     const answer = session.send(call, this.#state.phase === 'outlasting');
     if (!call.isRead || !this.users) return answer;
-    // A read that a change of the user has ended is made again, as the new one.
+    // If a change of user has ended the read, repeat it as the new user.
     return answer.catch((error) =>
       session === this.session ? Promise.reject(error) : this.session.send(call),
     );

@@ -1,6 +1,6 @@
-// The one WebSocket of a client to a store, for its calls, watches and presences. It wraps the
-// transport by HTTP, which opens the socket, and takes over where there is none.
-// protocol.js has the messages.
+// The single WebSocket that carries a client's calls, watches and presences to a store. It wraps
+// the HTTP transport, which opens the socket and is the fallback if no socket is available.
+// protocol.js describes the messages.
 
 import { REQUEST_BYTES } from '../http/routes.js';
 import { isKind } from './error-kinds.js';
@@ -15,43 +15,63 @@ import { REAL_TIME } from './time.js';
 /**
  * @typedef {import('./transport.js').Transport} Transport
  * @typedef {{ wall: number, steady: number }} Instant
- *
  * @typedef {object} Call
  * @property {number} id
  * @property {string} path
  * @property {string} body
- * @property {Instant} from the time of the call; if it `persists`, that of its first sending
- * @property {number} timeoutMs the time from then on after which it fails
- * @property {boolean} persists whether it is a write that outlasts any outage until it is sent
- * @property {number} [until] is set once the call has been sent
+ * @property {Instant} from when the call was made; if it `persists`, when it was first sent
+ * @property {number} timeoutMs the call fails this long after `from`
+ * @property {boolean} persists whether it is a write that waits through any outage until it is sent
+ * @property {number} [until] the deadline by the store's clock; set once the call has been sent
  * @property {boolean} [isCopy] whether it has been sent more than once
- * @property {boolean} [paced] whether it is part of a backlog, which waits for its token's rate
+ * @property {boolean} [paced] whether it is part of a backlog, which the store slows to the token's
+ *   rate limit
  * @property {(outcome: unknown) => void} resolve
- *
  * @typedef {import('./transport.js').StreamListener & { path: string, body: string, isCreated?: boolean }} Stream
  * @typedef {{ session: string, now: number, endsAt: number, user: string, pieces: boolean, upload?: { id: number, offset: number }, receiptMs: number, rate?: number }} Greeting
  */
 
 const [WATCH, KEEP_ALIVE] = ['/v3/watch', '/v3/lease/keepalive'];
 const MESSAGE_BYTES = 64 * 1024;
-/** What a request takes in a message beside its body. */
+/** The bytes that a request adds to a message in addition to its body. */
 const ENVELOPE_BYTES = 256;
 const CHECK_MS = 1000;
-/** The checks without a message after which a socket with calls is replaced. Each time they double. */
+/**
+ * A socket with pending calls is replaced after this many checks without a message. The limit
+ * doubles with each such replacement, in case the connection is only slow.
+ */
 const SILENT_CHECKS = 5;
-/** The time after a piece for which the line counts as busy, and that between two `RECEIVING`. */
+/**
+ * How long the connection counts as busy after a piece of a large message. It is also the least
+ * interval between two `RECEIVING` messages.
+ */
 const BUSY_MS = 2000;
-/** A call that has waited so long begins a backlog. */
+/**
+ * Once the oldest call has waited this long, the calls count as a backlog, and are sent as `paced`.
+ */
 const BACKLOG_MS = 500;
-/** The difference between the two clocks which shows that the device has slept. */
+/** If the wall clock gains this much on the monotonic clock, the device has slept. */
 const SLEPT_MS = 5000;
-/** The sockets that fail while HTTP works, before HTTP takes over; and the least time for which it does. */
+/**
+ * The number of sockets that must fail while HTTP works before the client falls back to HTTP, and
+ * the least time for which it then stays with HTTP.
+ */
 const [BLOCKED_ATTEMPTS, FALLBACK_MS] = [4, 60_000];
-/** @type {unknown[]} The codes after which the calls wait for a new socket. The last is that of a restore. */
+/**
+ * The error codes after which pending calls wait for a new socket instead of failing. `OutOfRange`
+ * means that the store was restored.
+ *
+ * @type {unknown[]}
+ */
 const TEMPORARY = [Code.Unavailable, Code.Canceled, Code.ResourceExhausted, Code.OutOfRange];
 
 const instant = () => ({ wall: Date.now(), steady: REAL_TIME.now() });
-/** The steady clock stops while a device sleeps. @param {Instant} then */
+/**
+ * The milliseconds since an instant. It also uses the wall clock, because the monotonic clock stops
+ * while a device sleeps.
+ *
+ * @param {Instant} then
+ */
 const since = ({ wall, steady }) => Math.max(Date.now() - wall, REAL_TIME.now() - steady);
 /** @param {string} text */
 const unavailable = (text, unsent = false) =>
@@ -68,23 +88,41 @@ export class Channel {
   #blocked = 0;
   #id = '';
   #lastId = 0;
-  /** @type {string | undefined} Changes with the caller's rights, and with the store's history. */
+  /**
+   * The store's name for this session. It changes when the caller's rights change, and when the
+   * store is restored or deleted.
+   *
+   * @type {string | undefined}
+   */
   #session;
   /** @type {string | undefined} */
   #user;
-  /** Why there is no socket. */
+  /** The reason why the last socket was lost, for the error of a call that times out. */
   #cause = '';
   /** @type {ReturnType<Transport['stream']> | undefined} */
   #socket;
-  /** @type {Greeting & { at: Instant, lead: number, assembly: Assembly } | undefined} Set while the socket is ready. `lead` is that of the store's clock. */
+  /**
+   * The store's greeting, set while the socket is ready. `lead` is how far the store's clock is
+   * ahead of the client's.
+   *
+   * @type {Greeting & { at: Instant, lead: number, assembly: Assembly } | undefined}
+   */
   #greeting;
   /** @type {Map<number, Call>} */
   #calls = new Map();
   /** @type {Map<number, Stream>} */
   #streams = new Map();
-  /** @type {Set<number>} The calls and streams that this socket has not carried yet. */
+  /**
+   * The IDs of the calls and streams that have not been sent on the current socket.
+   *
+   * @type {Set<number>}
+   */
   #unsent = new Set();
-  /** @type {Set<number>} Those of them that go ahead when the window is full. */
+  /**
+   * The IDs in `#unsent` that may be sent even if the window is full.
+   *
+   * @type {Set<number>}
+   */
   #urgent = new Set();
   /** @type {Set<Call>} */
   #inFlight = new Set();
@@ -97,15 +135,16 @@ export class Channel {
   /** @type {any} */
   #timer;
   #silence = { checks: 0, limit: SILENT_CHECKS };
-  /** The time of the last answer or piece. */
+  /** When the last answer or piece arrived. */
   #progressAt = instant();
-  /** The time of the last piece, or of a renewal that was given up. */
+  /** When the last piece was sent or received, or a lease renewal was aborted. */
   #busyAt = -Infinity;
   #sentAt = -Infinity;
 
   /**
    * @param {Transport} http
-   * @param {{ offersSocket?: boolean }} gateway what the last response by HTTP has said
+   * @param {{ offersSocket?: boolean }} gateway knows whether the last HTTP response offered a
+   *   socket
    * @param {object} settings
    * @param {boolean} settings.isOn whether to try the socket before a response has offered it
    * @param {boolean} settings.isInteractive
@@ -139,7 +178,8 @@ export class Channel {
   /** @type {Transport['call']} */
   async call(path, request, signal, _, write) {
     this.#isOn = this.#usesSocket;
-    // A lease could end while its renewal waits behind a transfer.
+    // While the socket is busy with a large transfer, a lease renewal goes by HTTP. The lease could
+    // expire if its renewal waited behind the transfer.
     if (!this.#isOn || !CARRIED.test(path) || (path === KEEP_ALIVE && this.#isBusy))
       return this.#http.call(path, request, signal);
     const id = ++this.#lastId;
@@ -225,7 +265,8 @@ export class Channel {
   #flush() {
     this.#timer ??= REAL_TIME.setTimeout(() => this.#check(), CHECK_MS);
     if (this.#unsent.size > 0 && this.#isOutdated) {
-      // A large answer may be longer on its way than a socket lives.
+      // Keep the socket while an answer is arriving in pieces: a large one may take longer than a
+      // socket's lifetime, and would then never arrive.
       if (this.#greeting?.assembly.text) return;
       this.#disconnect(routine(unavailable('the socket has reached its age')));
     }
@@ -247,7 +288,8 @@ export class Channel {
     this.#sentAt = REAL_TIME.now();
     const greeting = /** @type {Greeting} */ (this.#greeting);
     const { id = 0, offset = 0 } = greeting.upload ?? {};
-    // A large request is alone in its message, and begins with what is the same in each copy.
+    // Resume an upload that the last socket left unfinished. This works because a large request has
+    // a message to itself, and only the end of that message differs between attempts.
     const isBegun = offset > MESSAGE_BYTES && offset < (this.#calls.get(id)?.body.length ?? 0);
     const from = isBegun && message.startsWith(`[{"id":${id},`) ? offset : 0;
     for (const text of greeting.pieces ? piecesOf(message, from) : [message]) {
@@ -261,7 +303,10 @@ export class Channel {
     return REAL_TIME.now() - this.#busyAt < BUSY_MS || (oldest && since(oldest.from) > BUSY_MS);
   }
 
-  /** Whether the store would end the socket at its next message, or its clock is no longer known. */
+  /**
+   * Whether the socket must be replaced before it is used: the store would close it at the next
+   * message, or the device has slept, so that `lead` is no longer valid.
+   */
   get #isOutdated() {
     if (!this.#greeting) return false;
     const { at, lead, endsAt } = this.#greeting;
@@ -269,7 +314,11 @@ export class Channel {
     return now + lead >= endsAt || since(at) - (now - at.steady) > SLEPT_MS;
   }
 
-  /** Yields the unsent requests for which the window has room. @param {Greeting & { lead: number }} greeting */
+  /**
+   * Yields the unsent requests that fit into the window, and marks them as sent.
+   *
+   * @param {Greeting & { lead: number }} greeting
+   */
   *#takeRequests({ lead, rate = Infinity, receiptMs }) {
     let [bytes, writes] = [0, 0];
     const count = (/** @type {Call} */ { body, persists }) => {
@@ -287,7 +336,8 @@ export class Channel {
         let fields = `"paced":${this.#isInteractive}`;
         if (call) {
           if (this.#inFlight.size >= window || bytes + body.length > REQUEST_BYTES) break;
-          // The store gets the writes of half a second. Those that stay here can still be coalesced.
+          // Send only as many writes as the token's rate allows in half a second. The others stay
+          // here, where newer puts can still replace them.
           if (call.persists && writes >= rate / 2) break;
           count(call);
           this.#inFlight.add(call);
@@ -303,7 +353,11 @@ export class Channel {
     }
   }
 
-  /** The time until a call fails. @param {Call} call */
+  /**
+   * The time until a call times out. Progress on the socket extends it.
+   *
+   * @param {Call} call
+   */
   #leftMs({ from, timeoutMs }) {
     return Math.max(timeoutMs - since(from), DEADLINE_MS - since(this.#progressAt));
   }
@@ -321,7 +375,10 @@ export class Channel {
     this.#socket = socket;
   }
 
-  /** @param {any} message a text if it is a piece @returns {void} */
+  /**
+   * @param {any} message a string if it is a piece of a large message
+   * @returns {void}
+   */
   #onMessage(message) {
     const greeting = this.#greeting;
     this.#silence.checks = 0;
@@ -373,7 +430,8 @@ export class Channel {
     }
     if (user !== (this.#user ?? user)) return this.#onOtherUser(undefined);
     this.#user = user;
-    // The store has not got the end of this request, nor anything after it.
+    // If the store has only the beginning of a request, it has not run that request or any later
+    // one. These calls count as unsent again.
     const isCutOff = upload && session === this.#session && !this.#calls.get(upload.id)?.isCopy;
     for (const call of this.#calls.values()) {
       if (!isCutOff || call.id < upload.id || call.isCopy) continue;
@@ -395,7 +453,7 @@ export class Channel {
     this.#flushSoon();
   }
 
-  /** @param {any} error has `status` if the socket has not opened, but a request was answered */
+  /** @param {any} error has `status` if the socket did not open, but the server answered by HTTP */
   #onSocketLost(error) {
     const { code, status } = error;
     const wasReady = Boolean(this.#greeting);
@@ -404,7 +462,8 @@ export class Channel {
     } else if (!wasReady && !isKind(error, 'Overloaded') && this.#isMissing(error)) {
       this.#fallBack();
     } else if (TEMPORARY.includes(code)) {
-      // The callers of reads repeat them by themselves, for a shorter time.
+      // If no socket could be opened, fail the reads. Their callers retry them, with a shorter
+      // timeout.
       for (const call of this.#calls.values()) {
         const isRefused =
           (status === 429 || isKind(error, 'Overloaded')) &&
@@ -422,13 +481,19 @@ export class Channel {
     }
   }
 
-  /** Whether the server has no socket for this client. By HTTP it then says why. @param {any} error */
+  /**
+   * Whether the server offers this client no socket. The calls then go by HTTP, where a refusal
+   * comes with its reason.
+   *
+   * @param {any} error
+   */
   #isMissing({ code, status }) {
     if (code === Code.Unauthenticated || status === 429 || status >= 500) return false;
     if (status === undefined) return code !== Code.Unavailable;
-    // A Worker's own CORS headers may hide the offer.
+    // A Worker's own CORS headers may hide the offer, so an earlier greeting counts as one too.
     const isOffered = this.#gateway.offersSocket || this.#session !== undefined;
-    // A server may have come back between the socket and the request.
+    // Allow several attempts: the server may have been down for the socket, and back for the HTTP
+    // request that followed it.
     return !isOffered || ++this.#blocked >= BLOCKED_ATTEMPTS;
   }
 
@@ -442,7 +507,10 @@ export class Channel {
     });
   }
 
-  /** Fails the calls as unsent, so that their session makes them again, by HTTP and in their order. */
+  /**
+   * Switches to HTTP. Calls that cannot have been applied fail as unsent, so that their session
+   * repeats them in order.
+   */
   #fallBack() {
     [this.#isOn, this.#fellBackAt] = [false, REAL_TIME.now()];
     const error = routine(unavailable('the server has no socket for this client', true));
@@ -453,7 +521,12 @@ export class Channel {
     this.#disconnect(error);
   }
 
-  /** Ends the socket. The owners of its streams open them again. @param {Error} error */
+  /**
+   * Closes the socket, and queues the pending calls for the next one. Streams are reported as lost,
+   * so that their owners reopen them.
+   *
+   * @param {Error} error
+   */
   #disconnect(error) {
     const [socket, streams] = [this.#socket, [...this.#streams.values()]];
     this.#socket = this.#greeting = undefined;
@@ -468,7 +541,10 @@ export class Channel {
     for (const { lost } of streams) lost(error);
   }
 
-  /** Runs while calls wait, and once after the last request. */
+  /**
+   * Checks for timeouts, silence and idleness. It runs periodically while calls are pending, and
+   * once after the last request.
+   */
   #check() {
     this.#timer = undefined;
     this.#expire();
@@ -479,7 +555,7 @@ export class Channel {
       }
       this.#flushSoon();
     } else if (this.#streams.size === 0 && !globalThis.document) {
-      // An open socket would keep the process alive.
+      // Close the idle socket, because it would keep the process alive.
       this.#disconnect(unavailable('the socket is idle'));
     }
   }
@@ -501,7 +577,10 @@ export class Channel {
     this.#settle(call.id, Promise.reject(failure));
   }
 
-  /** @param {number} id @param {unknown} outcome an answer, or a promise */
+  /**
+   * @param {number} id
+   * @param {unknown} outcome an answer, or a promise
+   */
   #settle(id, outcome) {
     const call = this.#calls.get(id);
     if (!call) return;
@@ -516,7 +595,12 @@ export class Channel {
 /** @param {Call} call */
 const mayBeApplied = ({ until, path }) => until !== undefined && !IDEMPOTENT.test(path);
 
-/** A request as a string in JSON. A message that is too large would end the socket. @param {object} request */
+/**
+ * Encodes a request as a JSON string. Throws if it is too large, because the store would close the
+ * socket for such a message.
+ *
+ * @param {object} request
+ */
 function quoted(request) {
   const body = JSON.stringify(JSON.stringify(request));
   if (body.length + ENVELOPE_BYTES <= REQUEST_BYTES) return body;

@@ -1,4 +1,4 @@
-// One claim to a lock or a leadership, from its place in the queue of recipes.js to its end.
+// One claim to a lock or a leadership, from joining the queue (recipes.js) to its end.
 //
 //   waiting ──► held ──► its key is deleted, or its lease ends ──► lost
 //      │          ├────► released, resigned, or left to the caller of `acquire` ──► ended
@@ -14,7 +14,7 @@ import { repeat } from './repeat.js';
 import { anySignal } from './signals.js';
 
 const LEASE_SECONDS = 10;
-/** The time for which the last check of a lock waits for the cluster, and a release during `close`. */
+/** The timeout for the final check of a lock, and for a release while the client closes. */
 const CHECK_MS = 2000;
 const POLL_MS = 1000;
 
@@ -22,10 +22,9 @@ const POLL_MS = 1000;
  * @typedef {import('../index.js').Client} Client
  * @typedef {import('../index.js').Data} Data
  * @typedef {{ key: string, revision: number, lease: any }} QueuedKey a key in the queue
- *
  * @typedef {object} Parts
- * @property {Client} etcd its calls end when the client closes
- * @property {Client} outlasting its calls go on meanwhile
+ * @property {Client} etcd a client whose calls fail once the client closes
+ * @property {Client} outlasting a client whose calls still work while it closes
  * @property {import('./held-locks.js').HeldLocks} locks
  * @property {AbortSignal} [userChanged]
  * @property {import('./time.js').Time} time
@@ -41,7 +40,11 @@ export const lockLost = (name, how, cause) =>
 export class Claim {
   /** @type {'waiting' | 'held' | 'lost' | 'abandoned' | 'ended'} */
   state = 'waiting';
-  /** @type {EtcdError | undefined} Set in the state `lost`. */
+  /**
+   * Set in the state `lost`.
+   *
+   * @type {EtcdError | undefined}
+   */
   loss;
   /** Is called when the client closes, if the claim is held. */
   onClose = () => {};
@@ -49,7 +52,11 @@ export class Claim {
   #name;
   /** @type {QueuedKey | undefined} */
   #queuedKey;
-  /** @type {any} The lease of the last attempt to enter the queue. */
+  /**
+   * The lease of the last attempt to enter the queue.
+   *
+   * @type {any}
+   */
   #lease;
   #stop = new AbortController();
   #resolveEnded = () => {};
@@ -120,17 +127,26 @@ export class Claim {
     );
   }
 
-  /** Tells the holder that the lock is gone. @param {string} how @param {unknown} [cause] */
+  /**
+   * Marks the lock as lost, and notifies the holder by aborting `signal`.
+   *
+   * @param {string} how
+   * @param {unknown} [cause]
+   */
   lose(how, cause) {
     if (this.state !== 'held') return;
     this.state = 'lost';
     this.loss = lockLost(this.#name, how, cause);
     this.#stop.abort(this.loss);
-    // The key may still be there, and the work may still run. So the lease is only left to expire.
+    // Let the lease expire instead of revoking it. The key may still exist and the work may still
+    // be running, so the next holder should not start early.
     Lease.abandon(this.#lease);
   }
 
-  /** Checks that the lock has been held until now: the news of its loss may still be on the way. */
+  /**
+   * Checks that the lock has been held until now. This takes a read, because the event for its loss
+   * may still be in transit.
+   */
   async confirm() {
     if (this.state === 'lost') return;
     const { outlasting, time } = this.#parts;
@@ -146,7 +162,7 @@ export class Claim {
     this.lose(answer ? 'its key was deleted' : 'its lease was not renewed in time');
   }
 
-  /** Revokes the lease, but neither fails nor hangs. */
+  /** Revokes the lease. It never throws, and waits only for a limited time. */
   async release() {
     const ms = isKind(this.signal.reason, 'Closed') ? CHECK_MS : undefined;
     await this.#end(() => this.#lease && release(this.#lease, this.#parts.time, ms));
@@ -157,7 +173,7 @@ export class Claim {
     await this.#end(() => this.#lease.revoke());
   }
 
-  /** Leaves the lock to a caller who renews it by itself. */
+  /** Stops renewing the lease without revoking it, because the caller takes over the renewals. */
   async handOver() {
     await this.#end(() => Lease.abandon(this.#lease));
   }
@@ -174,7 +190,10 @@ export class Claim {
     }
   }
 
-  /** Reads the key now and then, for a server or a proxy that refuses the watch. */
+  /**
+   * Polls the key to notice its deletion. This is the fallback if a server or proxy refuses the
+   * watch.
+   */
   async #poll() {
     const { etcd, time } = this.#parts;
     const { key, revision } = this.queuedKey;
@@ -192,13 +211,14 @@ export class Claim {
   }
 
   /**
-   * Puts a key into the queue. Each attempt has its own lease, and so its own key: a put of unknown
-   * outcome goes with its lease, and a lease whose grant was not answered has no key, and expires.
+   * Puts a key into the queue. Each attempt has its own lease, and thus its own key, which makes
+   * retries safe: a put of unknown outcome is undone by revoking its lease, and a lease whose grant
+   * was not answered has no key, and expires.
    *
    * @param {Data} value
    * @param {number} ttl
    * @param {AbortSignal} signal
-   * @param {boolean} waits otherwise it enters only an empty queue
+   * @param {boolean} waits if false, the key is put only if the queue is empty
    * @returns {Promise<QueuedKey | undefined>}
    */
   async #enter(value, ttl, signal, waits) {

@@ -1,17 +1,19 @@
-// Lets a client that is closed finish the writes that were called before.
+// Lets a closing client finish the writes that were made before `close`.
 
 import { REAL_TIME } from './time.js';
 
 /**
- * The wait ends after so many ticks without an answer. A tab may be frozen, so time is not counted. A
- * write that a server loses with its leader times out after seven seconds, and the next ones then succeed.
+ * The wait ends after this many ticks without an answer. It counts ticks and not time, because a
+ * tab may be frozen. It must exceed seven seconds: a write that a server loses with its leader
+ * times out only then, and the next ones succeed.
  */
 const SILENT_TICKS = 8;
 const TICK_MS = 1000;
 
 /**
- * Resolves when the writes that a session has now have ended, or answers have ceased. Returns nothing
- * if it has none. The timers are real, because a test may never advance its clock.
+ * Resolves when the session's pending writes have settled, or answers have stopped arriving.
+ * Returns undefined if there are no such writes. The timers are real, because a test may never
+ * advance its clock.
  *
  * @param {import('./session.js').Session} session
  * @param {AbortSignal} giveUp

@@ -5,7 +5,11 @@ import { taking } from './arguments.js';
 import { Client } from './client.js';
 import { Users } from './users.js';
 
-/** The function `connect` of a platform. @param {import('./access.js').Secured} [secured] */
+/**
+ * Creates the function `connect` for a platform.
+ *
+ * @param {import('./access.js').Secured} [secured]
+ */
 export const connector = (secured) =>
   taking(
     'connect',

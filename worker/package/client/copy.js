@@ -1,4 +1,5 @@
-// What the client of a guest, which has a copy of its cluster's data, can ask beside etcd's calls.
+// Tracks whether a guest is connected to its cluster. A guest is a member that has joined by an
+// invitation, and keeps a copy of the cluster's data.
 
 import { abortable } from './abortable.js';
 import { Code, EtcdError } from './error.js';
@@ -8,24 +9,31 @@ import { isRoutine } from './retries.js';
  * @typedef {object} Contact
  * @property {import('../index.js').GuestState} state
  * @property {import('../index.js').JoinProgress} [progress]
- * @property {string} [user] that of the member's invitation, or empty; missing while no member answers
- * @property {boolean} [isInDoubt] set while a connected member checks that it still is
- * @property {boolean} [isLagging] set while a member that is catching up takes calls
- * @property {{ code: number, message: string }} [end] the error of all calls, if the member will not return by itself
+ * @property {string} [user] the user of the member's invitation, or empty; missing while no member
+ *   answers
+ * @property {boolean} [isInDoubt] set while a connected member verifies its connection
+ * @property {boolean} [isLagging] set while a member that is catching up accepts calls
+ * @property {{ code: number, message: string }} [end] the error of all calls, if the member will
+ *   not return by itself
  */
 
-/** The path of the stream of a guest's `Contact`. */
+/** The path of the stream on which a guest emits its `Contact`. */
 export const CONTACT = 'contact';
-/** How the errors begin for calls that a guest has not sent. */
+/** The prefix of the error message for a call that a guest has not sent. */
 export const OFFLINE = 'kvorum: this member does not reach its cluster';
 const REOPEN_MS = 250;
 /** A member that moves to another tab counts as connected for this long. */
 const MOVE_MS = 5000;
-/** @type {unknown[]} The codes of a closed client, and of a deleted directory. */
+/**
+ * The codes of a closed client, and of a deleted directory.
+ *
+ * @type {unknown[]}
+ */
 const FINAL = [Code.Aborted, Code.DataLoss];
 
 /**
- * Tells each change of the connection, until the signal is aborted. `shown` hides a move to another tab.
+ * Calls `listener` whenever the guest's connection changes, until the signal is aborted. It gets
+ * two states: `shown` stays connected while the member moves to another tab, and `actual` does not.
  *
  * @param {Pick<import('./transport.js').Transport, 'stream'>} transport
  * @param {import('./time.js').Time} time
@@ -37,7 +45,11 @@ export function watchContact(transport, time, signal, listener) {
   let stream;
   /** @type {Contact} */
   let contact = { state: 'connecting' };
-  /** @type {any} Set while the member moves. */
+  /**
+   * Set while the member moves.
+   *
+   * @type {any}
+   */
   let moveTimer;
   const endMove = () => {
     time.clearTimeout(moveTimer);
@@ -59,13 +71,14 @@ export function watchContact(transport, time, signal, listener) {
         change(contact);
       }, MOVE_MS);
     }
-    // Without a new invitation, a removed member does not start in the next tab.
+    // Keep the state of a removed member: without a new invitation, it will not start in the next
+    // tab.
     if (!contact.end && contact.state !== 'removed')
       change({ state: hasMoved ? 'connecting' : 'offline' });
     return time.setPause(open, hasMoved ? 0 : REOPEN_MS).unref?.();
   };
   function open() {
-    // A tab of 0.5.0 sends the states only on this request.
+    // A tab that runs 0.5.0 sends the states only if the request has `hasStates`.
     if (!signal?.aborted)
       stream = transport.stream(CONTACT, { hasStates: true }, { hear: change, lost });
   }
@@ -85,7 +98,10 @@ export class GuestReach {
   /** @type {Set<(value?: unknown) => void>} */
   #waiters = new Set();
 
-  /** @param {import('./transport.js').Transport} transport @param {import('./time.js').Time} time */
+  /**
+   * @param {import('./transport.js').Transport} transport
+   * @param {import('./time.js').Time} time
+   */
   constructor(transport, time) {
     this.#transport = transport;
     watchContact(transport, time, undefined, (_, contact) => {
@@ -103,7 +119,11 @@ export class GuestReach {
 
   recordWrite() {}
 
-  /** Resolves when the guest is connected, and rejects if it never will be. @param {AbortSignal} [signal] */
+  /**
+   * Resolves when the guest is connected, and rejects if it never will be.
+   *
+   * @param {AbortSignal} [signal]
+   */
   async check(signal) {
     if (!this.#contact.end) await this.#wait(signal);
     const { end } = this.#contact;

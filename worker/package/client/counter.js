@@ -1,7 +1,8 @@
-// Counters. An increment begins as a transaction that reads the key, with one field that etcd lacks.
+// Counters. An increment begins as a transaction that reads the key, with one extra field that etcd
+// does not know.
 //
-//   a store          sees the field, runs `add` beside its data, and answers with the sum
-//   all other hosts  ignore the field, and the client runs `add` with what they have read
+//   a store          sees the field, runs `add` locally, and answers with the sum
+//   all other hosts  ignore the field, and the client runs `add` with the value that was read
 
 import { textFromBase64, toBase64 } from './bytes.js';
 import { Code, EtcdError } from './error.js';
@@ -15,7 +16,7 @@ import { ttlField, withLeases } from './ttl.js';
  * @typedef {{ key: string, by: number, ttl?: number }} Increment its key is in base64
  */
 
-/** The field that has the increment in the request, and the sum in a store's answer. */
+/** The name of the field that holds the increment in a request, and the sum in a store's answer. */
 export const INCREMENT = 'kvorum_increment';
 
 const MAX = BigInt(Number.MAX_SAFE_INTEGER);
@@ -39,7 +40,7 @@ export function checkIncrement(key, { by = 1, ttl }) {
  * @param {Increment} wanted
  * @param {Time} time
  * @param {AbortSignal | undefined} signal
- * @param {{ counts?: boolean }} host learns whether the server takes increments
+ * @param {{ counts?: boolean }} host records whether the server runs increments itself
  */
 export async function increment(etcd, wanted, time, signal, host) {
   const read = await etcd.call(
@@ -52,8 +53,8 @@ export async function increment(etcd, wanted, time, signal, host) {
 }
 
 /**
- * Compares and swaps until no other write has come between. Only a swap that is known to have failed
- * is repeated, so the increment is applied at most once.
+ * Adds to a counter by compare-and-swap, until no other write interferes. Only a swap that is known
+ * to have failed is repeated, so the increment is applied at most once.
  *
  * @param {Caller} etcd
  * @param {Increment} increment
@@ -73,7 +74,8 @@ export async function add(etcd, { key, by, ttl }, time, { signal, read } = {}) {
     };
     const send = () => etcd.call('kv/txn', swap, { signal });
     if ((await withLeases(etcd, swap, send, { signal })).succeeded) return sum;
-    // A conflict shows that another client has made progress, so no test has to advance its clock.
+    // With a test's clock, retry without a pause, so that the test need not advance it. That cannot
+    // loop for ever, because each conflict means that another client has made progress.
     await sleep(time.isManual ? 0 : pause.next(), time, signal);
   }
 }

@@ -8,14 +8,18 @@ import { REAL_TIME } from './time.js';
 /**
  * @typedef {object} Credentials
  * @property {() => Promise<string>} obtain gets a new token
- * @property {boolean} isBearer whether `obtain` gives the token to the transport, which needs one for
- *   its first call. A user's token goes with each call, once one has been refused without it.
+ * @property {boolean} isBearer whether `obtain` passes the token to the transport, which needs one
+ *   before its first call. Otherwise the token is obtained after the first refusal, and sent with
+ *   each later call.
  */
 
-/** The time after which a function that has not returned a token is called again. */
+/** The timeout for the application's token function. After it, the function is called again. */
 const TOKEN_TIMEOUT_MS = 10_000;
 const TOKEN = /^[!-~]+$/;
-/** The time for which the token that has shown a new user serves that user's first request. */
+/**
+ * How long the token that revealed a new user is reused for that user's first request, instead of
+ * calling the token function again.
+ */
 const FRESH_MS = 1000;
 const NO_TOKEN = 'the function token has returned no token, but perhaps the text of an error';
 
@@ -61,10 +65,11 @@ export const bearerOf = (gateway, source) => ({
 });
 
 /**
- * Wraps the application's function, so that it gives tokens of only one user.
+ * Wraps the application's token function, so that it returns tokens of only one user. A token of
+ * another user is passed to `onOtherUser` instead.
  *
  * @param {import('../index.js').SessionTokenSource} source
- * @param {string | undefined} first a token that it has just returned
+ * @param {string | undefined} first a token that `source` has just returned
  * @param {AbortSignal} ended
  * @param {(token: string | null) => void} onOtherUser aborts `ended`
  * @param {() => void} onLogin is called when a token follows `null`
@@ -106,7 +111,8 @@ async function callSource(source) {
 }
 
 /**
- * The call that needs the token had no effect, so it can be repeated.
+ * The error for a token that could not be obtained. The call that needs the token was not sent, so
+ * it is safe to repeat.
  *
  * @param {string} message
  * @param {unknown} cause

@@ -16,7 +16,12 @@ export const decode = (method, message, form) =>
     ? FROM_JSON[method](message, form)
     : DECODERS[method](new Reader(message), message.length, form);
 
-/** The ID in an answer. A member writes the header first, and the ID first in it. @param {any} message */
+/**
+ * Returns the cluster ID in an answer. In protobuf it reads only the start of the message, because
+ * a member writes the header first, and the ID first in the header.
+ *
+ * @param {any} message
+ */
 export function clusterIdOf(message) {
   if (message.byteLength === undefined) return message.header?.cluster_id;
   const reader = new Reader(message);
@@ -77,13 +82,22 @@ const DECODERS = { get, put, delete: deleteRange, txn };
 /** The decoders of the fields of `ResponseOp`, from field 1. */
 const OPERATIONS = [get, put, deleteRange, txn];
 
-/** Reads a `ResponseOp`, which has exactly one field. @param {Reader} reader @param {Form} form */
+/**
+ * Reads a `ResponseOp`, which has exactly one field.
+ *
+ * @param {Reader} reader
+ * @param {Form} form
+ */
 function operation(reader, form) {
   const decoder = OPERATIONS[reader.next(reader.enter()) - 1];
   return decoder(reader, reader.enter(), form);
 }
 
-/** Reads a header, and returns its revision. @param {Reader} reader */
+/**
+ * Reads a header, and returns its revision.
+ *
+ * @param {Reader} reader
+ */
 function revision(reader) {
   let found = 0;
   for (let field, end = reader.enter(); (field = reader.next(end));) {

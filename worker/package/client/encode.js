@@ -1,7 +1,6 @@
-// Encodes the requests of request.js for a transport: as protobuf if it takes that, or as etcd's JSON.
-//
-// A request with a field of an unusual type always goes as JSON, so that only the member's gateway
-// converts or refuses such fields.
+// Encodes the requests of request.js for a transport: as protobuf if the transport supports it, or
+// else as etcd's JSON. A request with a field of an unusual type is always sent as JSON, so that
+// only the member's gateway has to convert or refuse such fields.
 
 import { toBase64 } from './bytes.js';
 import { Writer } from './wire.js';
@@ -11,7 +10,7 @@ import { Writer } from './wire.js';
 const INT64_MAX = 2n ** 63n - 1n;
 /** The deepest nesting of transactions that is encoded as protobuf. */
 const DEPTH_MAX = 8;
-/** The fields of a transaction and of its operations that have further messages. */
+/** Matches the fields of a transaction, and of its operations, that contain nested messages. */
 const NESTED = /^(compare|success|failure|request_)/;
 
 // The values of etcd's enumerations, in the order of their numbers.
@@ -20,7 +19,7 @@ const SORT_TARGETS = ['KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE'];
 const RESULTS = ['EQUAL', 'GREATER', 'LESS', 'NOT_EQUAL'];
 const COMPARE_TARGETS = ['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE'];
 
-/** The property of a read in JSON that has it in protobuf, too. */
+/** The property under which a read request in JSON also carries its protobuf encoding. */
 export const PROTOBUF = Symbol('protobuf');
 
 export const METHODS = {
@@ -50,7 +49,10 @@ export function encode(method, request, takesProtobuf) {
   return { path, message: toJson(request) };
 }
 
-/** @param {Request} request or a part of one @returns {any} */
+/**
+ * @param {Request} request or a part of one
+ * @returns {any}
+ */
 export function toJson(request) {
   if (Array.isArray(request)) return request.map(toJson);
   /** @type {Request} */
@@ -65,7 +67,7 @@ export function toJson(request) {
   return json;
 }
 
-// Each of the following functions writes fields, and returns whether their types were usual.
+// Each of the following functions writes fields, and returns false if one has an unusual type.
 
 /** @param {Writer} writer @param {Request} request */
 function put(writer, request) {
@@ -151,7 +153,12 @@ function nested(writer, field, write, message, depth) {
   return isUsual;
 }
 
-/** @param {Writer} writer @param {number} keyField @param {number} endField @param {Request} request */
+/**
+ * @param {Writer} writer
+ * @param {number} keyField
+ * @param {number} endField
+ * @param {Request} request
+ */
 function range(writer, keyField, endField, { key, range_end: end }) {
   writer.key(keyField, key);
   if (end) writer.key(endField, end);
@@ -165,7 +172,13 @@ function integer(writer, field, value) {
   return true;
 }
 
-/** Writes the revision of a range, where a listing has -1. @param {Writer} writer @param {any} value */
+/**
+ * Writes the revision of a range request. It also takes -1, which marks the first page of a
+ * listing.
+ *
+ * @param {Writer} writer
+ * @param {any} value
+ */
 function revision(writer, value) {
   if (value !== -1) return integer(writer, 4, value);
   writer.bigint(4, BigInt.asUintN(64, -1n));

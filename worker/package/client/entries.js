@@ -2,8 +2,10 @@
 
 /**
  * @typedef {object} Entry
- * @property {import('./keys.js').Key} key the full key; two that are not UTF-8 may have the same text
- * @property {import('../index.js').KeyValue<any, any> | undefined} kv missing if it cannot be decoded
+ * @property {import('./keys.js').Key} key the full key as bytes, since keys that are not UTF-8 may
+ *   decode to the same text
+ * @property {import('../index.js').KeyValue<any, any> | undefined} kv missing if it cannot be
+ *   decoded
  */
 
 /**
@@ -29,7 +31,13 @@ export function merged(entries, changes, apply) {
   return result.concat(entries.slice(at));
 }
 
-/** The index of the first entry that is not below a key. @param {Entry[]} entries @param {string} key @param {number} start */
+/**
+ * The index of the first entry that is not below a key.
+ *
+ * @param {Entry[]} entries
+ * @param {string} key
+ * @param {number} start
+ */
 function search(entries, key, start) {
   if (entries[start]?.key === key) return start;
   let [from, to] = [start, entries.length];

@@ -5,7 +5,7 @@ import { checkOptions, shown } from './options.js';
 
 /** @typedef {{ write(bytes: Uint8Array): unknown, finish(): Uint8Array | Promise<ArrayBuffer> }} Sha256 */
 
-/** The lines of an export are hashed and passed on in pieces of about so many characters. */
+/** The lines of an export are hashed and emitted in chunks of about this many characters. */
 const PIECE_LENGTH = 64 * 1024;
 
 /**
@@ -50,14 +50,20 @@ export async function exportOf(etcd, name, hash, options, pageSize) {
   return streamOf(lines, pairs, signal);
 }
 
-/** Yields a result that was read ahead, and the rest. @template T @param {IteratorResult<T>} first @param {AsyncIterable<T>} rest */
+/**
+ * Yields a result that was read ahead, and the rest.
+ *
+ * @template T
+ * @param {IteratorResult<T>} first
+ * @param {AsyncIterable<T>} rest
+ */
 export async function* prepend(first, rest) {
   if (!first.done) yield first.value;
   yield* rest;
 }
 
 /**
- * A stream that takes a piece only when it is read.
+ * Returns a stream that pulls the next piece only when it is read.
  *
  * @param {AsyncGenerator<Uint8Array>} pieces
  * @param {AsyncGenerator<unknown>} source is ended if the stream is canceled

@@ -1,7 +1,7 @@
-// What a write changes and compares, which decides on its conflicts with other writes.
+// The keys that a write changes and compares. They determine which other writes it conflicts with.
 //
-// The client does not know all keys of a lease. So a lease counts as a key of its own, which a
-// revocation changes. It is compared by the writes that name the lease, or the key of its lock.
+// The client does not know all keys of a lease. So each lease is treated as a key of its own: a
+// revocation changes it, and a write compares it if it names the lease, or the key of its lock.
 
 import { keyFromBase64 } from './keys.js';
 import { LEAVE } from './protocol.js';
@@ -11,11 +11,13 @@ import { LEAVE } from './protocol.js';
  * @typedef {import('./keys.js').Range & { changes: boolean }} Access
  */
 
-/** Begins the key of a lease. No byte has this value. */
+/**
+ * The prefix of the pseudo key of a lease. No byte has this value, so no real key begins with it.
+ */
 const LEASE = '\u0100';
-/** The key of a lock or a candidate ends with its lease. */
+/** Matches the key of a lock or a candidate, which ends with its lease ID in hexadecimal. */
 const LOCK_KEY = /\/([\da-f]{1,16})$/;
-/** What a key takes in a request beside its own bytes and its value. */
+/** The estimated overhead of a key in a request, in addition to its own bytes and its value. */
 const FIELD_BYTES = 64;
 
 export class Footprint {
@@ -24,11 +26,14 @@ export class Footprint {
   isWrite = false;
   hasPut = false;
   hasTtl = false;
-  /** About the size of the request. */
+  /** The approximate size of the request. */
   bytes = 0;
   #isJson;
 
-  /** @param {string} path @param {any} request as in request.js, or as a caller has written it in JSON */
+  /**
+   * @param {string} path
+   * @param {any} request as in request.js, or as a caller has written it in JSON
+   */
   constructor(path, request, isJson = false) {
     this.#isJson = isJson;
     if (path === '/v3/kv/put') this.#put(request);
@@ -62,7 +67,13 @@ export class Footprint {
     this.#add(put, true);
   }
 
-  /** Returns the key. @param {any} part @param {boolean} changes @returns {Key} */
+  /**
+   * Records an access to a key or a range, and returns the key.
+   *
+   * @param {any} part
+   * @param {boolean} changes
+   * @returns {Key}
+   */
   #add(part, changes) {
     if (!part) return '';
     const key = this.#isJson ? keyFromBase64(part.key) : part.key;

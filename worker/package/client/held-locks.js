@@ -2,13 +2,16 @@
 
 import { REAL_TIME } from './time.js';
 
-/** The time for which `close` waits. The timer is real, because a test may never advance its clock. */
+/**
+ * How long `close` waits for the locks to be released. The timer is real, because a test may never
+ * advance its clock.
+ */
 const CLOSE_MS = 8000;
 
 /**
  * @typedef {object} Entry
- * @property {(reason: Error) => void} interrupt asks it to end
- * @property {() => void} abandon stops its renewals, and so leaves it to expire
+ * @property {(reason: Error) => void} interrupt asks the holder or waiter to stop
+ * @property {() => void} abandon stops renewing the lease, so that it expires
  * @property {Promise<unknown>} ended
  */
 
@@ -16,15 +19,23 @@ export class HeldLocks {
   #parent;
   /** @type {Set<Entry>} */
   #entries = new Set();
-  /** @type {Error | undefined} Set once the client is closed. */
+  /**
+   * Set once the client is closed.
+   *
+   * @type {Error | undefined}
+   */
   #closedReason;
 
-  /** @param {HeldLocks} [parent] those of the client that this namespace belongs to */
+  /** @param {HeldLocks} [parent] the locks of the client that this namespace belongs to */
   constructor(parent) {
     this.#parent = parent;
   }
 
-  /** Lists an entry until it has ended. @param {Entry} entry */
+  /**
+   * Tracks an entry until it has ended.
+   *
+   * @param {Entry} entry
+   */
   add(entry) {
     this.#entries.add(entry);
     entry.ended.then(() => this.#entries.delete(entry));

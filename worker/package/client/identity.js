@@ -1,4 +1,5 @@
-// Who a caller of a store is. A client sends no write under another identity than it was made with.
+// Identifies the caller of a store, so that a client never sends a write as a different user than
+// the one who made it.
 
 import { keyFromBase64 } from './keys.js';
 
@@ -6,10 +7,11 @@ import { keyFromBase64 } from './keys.js';
 const NAMES = ['user', 'userId', 'username', 'uid', 'sub', 'email'];
 
 /**
- * If the claims do not name the user, any other claims or rights may be those of somebody else.
+ * Returns a string that identifies a caller. If no claim names the user, it includes all claims and
+ * rights, because any change in them could mean another user.
  *
  * @param {{ store?: string, prefix?: string, access?: string, readPrefix?: string, claims?: any }} caller
- * @param {unknown[]} more further signs of the user
+ * @param {unknown[]} more further values that distinguish users
  */
 export function identityOf({ store, prefix = '', access, readPrefix, claims }, ...more) {
   const names = NAMES.map((name) => claims?.[name]);
@@ -17,7 +19,12 @@ export function identityOf({ store, prefix = '', access, readPrefix, claims }, .
   return JSON.stringify([store, prefix, user]);
 }
 
-/** The identity in a JSON Web Token, also in one of etcd or a proxy; none for other tokens. @param {any} token */
+/**
+ * Returns the identity in a JSON Web Token, which may also come from etcd or a proxy. Returns
+ * undefined for other kinds of tokens.
+ *
+ * @param {any} token
+ */
 export function identityInToken(token) {
   try {
     const payload = JSON.parse(keyFromBase64(token.split('.')[1]));

@@ -1,10 +1,12 @@
 // Creates invitations, and their links.
 
-/** @typedef {(path: string, request: object) => Promise<any>} Call takes what follows `/v3/` */
+/**
+ * @typedef {(path: string, request: object) => Promise<any>} Call its path is the part after `/v3/`
+ */
 
 /**
- * Returns the key of a new invitation, in base64. It ends after these seconds by the members'
- * clocks, also if they restart.
+ * Creates an invitation, and returns its key in base64. It expires after `seconds` by the members'
+ * clocks, even if they restart.
  *
  * @param {Call} call
  * @param {number} seconds
@@ -16,7 +18,10 @@ export async function createInvitation(call, seconds, terms) {
   return (await call('cluster/member/add', { invitation: { ...terms, lease } })).invitation.key;
 }
 
-/** @param {string | URL} address of the cluster @param {string} key */
+/**
+ * @param {string | URL} address of the cluster
+ * @param {string} key
+ */
 export function invitationLink(address, key) {
   const bytes = [...atob(key)].map((char) => char.charCodeAt(0).toString(16).padStart(2, '0'));
   return new URL(`#join=${bytes.join('')}`, address).href;

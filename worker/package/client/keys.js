@@ -12,7 +12,10 @@ import { checkRange } from './options.js';
 /** The first of all keys. As the end of a range, it means that the range has none. */
 const ZERO = '\0';
 const NOT_ASCII = /[\u0080-\uffff]/;
-/** The bytes that one call converts: more would be too many arguments. */
+/**
+ * The number of bytes converted at once. Each is an argument of `fromCharCode`, and engines limit
+ * the number of arguments.
+ */
 const CHUNK_BYTES = 8192;
 
 /** @param {import('../index.js').Data} data @returns {Key} */
@@ -34,7 +37,12 @@ export function bytesOfKey(key) {
   return bytes;
 }
 
-/** A key of etcd's JSON, in either alphabet. An invalid one is empty. @param {any} text */
+/**
+ * Decodes a key of etcd's JSON, in standard or URL-safe base64. Returns an empty key if it is
+ * invalid.
+ *
+ * @param {any} text
+ */
 export function keyFromBase64(text) {
   try {
     return atob(text.replaceAll('-', '+').replaceAll('_', '/'));
@@ -46,7 +54,12 @@ export function keyFromBase64(text) {
 /** @param {Key} prefix */
 const endOf = (prefix) => keyOf(endOfPrefix(bytesOfKey(prefix)));
 
-/** An empty key stays empty, so that etcd refuses it. @param {Key} namespace @param {Key} key */
+/**
+ * Adds the namespace to a key. An empty key stays empty, so that etcd refuses it.
+ *
+ * @param {Key} namespace
+ * @param {Key} key
+ */
 export const prefixed = (namespace, key) => key && namespace + key;
 
 /** @param {Key} namespace @param {Key} end */

@@ -13,12 +13,15 @@ import {
 } from './option-types.js';
 
 const PREFIX = optionType("true or false, as in ('users/', { prefix: true })", FLAG.has);
-/** As in etcd, 0 is no lease. Any other number may have lost digits. */
+/**
+ * The type of the option `lease`. As in etcd, 0 means no lease. Other numbers are refused, because
+ * a 64-bit ID may have lost digits as a number.
+ */
 const LEASE = optionType(
   'a lease, or the text in its id',
   (value) => value === 0 || TEXT.has(value?.id ?? value),
 );
-/** @param {'encode' | 'decode'} method the one that the call needs */
+/** @param {'encode' | 'decode'} method the method that the call needs */
 const valueType = (method) =>
   optionType(`a type with the method ${method}, such as json of this package`, (value) =>
     FUNCTION.has(value?.[method]),
@@ -50,7 +53,11 @@ const LOCK = { ...QUEUE, value: DATA };
 
 export const LOGIN = { user: TEXT, password: TEXT };
 
-/** @type {Record<string, import('./options.js').OptionTypes>} By the name of the call. */
+/**
+ * The options of each call, by its name.
+ *
+ * @type {Record<string, import('./options.js').OptionTypes>}
+ */
 export const KNOWN_OPTIONS = {
   put: { ...ANSWER, ...PUT, coalesce: FLAG },
   get: { ...GET, ...ANSWER },
@@ -119,7 +126,11 @@ export const KNOWN_OPTIONS = {
   export: { ...CALL, prefix: DATA },
 };
 
-/** @type {Record<string, RegExp>} What other stores and clients call an option. */
+/**
+ * The names that other stores and clients use for an option, to suggest ours in an error.
+ *
+ * @type {Record<string, RegExp>}
+ */
 export const SYNONYMS = {
   ttl: /^(expir|ex$|px$|max_?age|seconds|time_?to_?live)/i,
   signal: /^(timeout|deadline|abort)/i,

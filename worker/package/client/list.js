@@ -19,7 +19,7 @@ const PAIR_BYTES = 100;
 const FIRST_PAGE_KEYS = 64;
 // The factor by which a page grows at most, and by which it shrinks after a refusal.
 const STEP = 8;
-// The byte 0: the first of all keys, and as the end of a range none.
+// The byte 0. As a key it is the first of all, and as the end of a range it means no end.
 const ZERO = new Uint8Array(1);
 // The revision that marks a first page: see crates/member/node/src/maintenance/retention.rs.
 const NEWEST = -1;
@@ -46,8 +46,10 @@ export class Listing {
    * @param {Get} get
    * @param {Data} key
    * @param {import('../index.js').ListOptions<boolean, any>} options
-   * @param {() => boolean | undefined} [holdsHistory] whether the member is told where the listing begins and ends
-   * @param {() => unknown} [clusterIdNow] the cluster ID in a store's last answer; a restore changes it
+   * @param {() => boolean | undefined} [holdsHistory] whether the member protects the listing's
+   *   revision from compaction, for which it must learn of the listing's start and end
+   * @param {() => unknown} [clusterIdNow] the cluster ID in a store's last answer; a restore
+   *   changes it
    */
   constructor(get, key, options, holdsHistory, clusterIdNow) {
     checkRange(options);
@@ -90,7 +92,8 @@ export class Listing {
   async *#pages() {
     const { keysOnly, serializable, order, signal, pageSize = Infinity } = this.#options;
     const isBackwards = order === 'descend';
-    // A forward listing names no order, for which etcd might read the whole range for each page.
+    // A forward listing sets no sort order, because with one etcd might read the whole range for
+    // each page.
     /** @type {GetOptions} */
     const options = {
       keysOnly,
@@ -101,7 +104,11 @@ export class Listing {
     };
     let [key, rangeEnd] = [this.#first, this.#end];
     let limit = Math.min(FIRST_PAGE_KEYS, pageSize);
-    /** @type {Uint8Array | undefined} The last key of a page that holds the history. */
+    /**
+     * The last key of the latest page, while more pages follow and the member holds the revision.
+     *
+     * @type {Uint8Array | undefined}
+     */
     let last;
     try {
       for (;;) {
@@ -109,7 +116,8 @@ export class Listing {
         try {
           const revision = this.#revision ?? (this.#holdsHistory?.() ? NEWEST : undefined);
           page = await this.#get(key, { ...options, rangeEnd, limit, revision });
-          // The first answer of a connection tells that it leads to a store.
+          // The client learns only from the first answer that the server is a store. Read the page
+          // again, this time so that the store holds its revision.
           if (revision === undefined && page.more && this.#holdsHistory?.()) continue;
         } catch (error) {
           if (limit === 1 || !isTooLarge(error)) throw error;
@@ -128,7 +136,8 @@ export class Listing {
           yield kvs;
           return;
         }
-        // `last` is not the byte 0, which would mean no end: backwards, no key follows that one.
+        // `last` is safe as the end of a range. The byte 0 would mean no end, but it cannot be
+        // `last`, because a backward listing has no more keys after it.
         last = kvs[kvs.length - 1].key.slice();
         if (isBackwards) rangeEnd = last;
         else key = successor(last);
@@ -136,7 +145,8 @@ export class Listing {
         yield kvs;
       }
     } finally {
-      // A read that continues the listing, and has no further page, ends its hold.
+      // The caller has stopped early. Make the member release the revision, by a read that
+      // continues the listing and has no further page.
       if (last && this.#holdsHistory?.())
         this.#get(successor(last), { revision: this.#revision, bytes: true }).catch(() => {});
     }

@@ -5,8 +5,8 @@
 //                       └───────────────────┘ the next revision was compacted in the meantime
 //
 // A watch returns all changes of a revision together, so listeners never see a part of a
-// transaction. A pair whose value cannot be decoded is reported, and left out. overlay.js has the
-// client's own writes.
+// transaction. A pair whose value cannot be decoded is reported, and left out. overlay.js adds the
+// client's own pending writes.
 
 import { toText } from './bytes.js';
 import { watchContact } from './copy.js';
@@ -55,21 +55,41 @@ const RETRYABLE = new Set([
   Code.Unavailable,
 ]);
 
-/** The keys that are kept beyond `last`, so that few deletions need a new read. */
+/**
+ * The number of extra keys cached in addition to `last`, so that a few deletions do not force a new
+ * read.
+ */
 const SPARE_KEYS = 8;
-/** The time after which a read from a server counts as stalled. It doubles with each such read. */
+/**
+ * The timeout for a read from a server. It doubles after each timeout, so that a large read over a
+ * slow connection succeeds in the end.
+ */
 const READ_MS = 30_000;
-/** After a break, missed versions are not drawn while further ones come within this time. */
+/**
+ * While a resumed watch replays missed events, listeners are notified only once no event has come
+ * for this long. That avoids rendering each outdated version.
+ */
 const REPLAY_GAP_MS = 250;
-/** What a pair takes in a message beside its key and value, and what a new read costs beside its pairs. */
+/**
+ * The overhead of a pair in a message, in addition to its key and value, and the fixed cost of a
+ * new read. Both serve to choose between replaying events and reading again.
+ */
 const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
 /** @type {import('../index.js').LiveStatus} */
 const UNREPORTED = { connected: false, pending: 0 };
 /** @type {readonly Pair[]} */
 const NO_KEYS = Object.freeze([]);
-/** @type {WeakMap<object, AbortSignal | undefined>} For each `initial`, the end of the user who got it. */
+/**
+ * For each `initial` list, the signal that is aborted when the user who got it is replaced. The
+ * list must not be shown to the next user.
+ *
+ * @type {WeakMap<object, AbortSignal | undefined>}
+ */
 const readBy = new WeakMap();
-/** The own writes of one event that are shown within their calls. Further ones are shown together. */
+/**
+ * How many of the client's writes in one event update the view synchronously. Further ones are
+ * batched into one update.
+ */
 const PROMPT_WRITES = 8;
 
 /** @param {Raw[]} kvs */
@@ -94,16 +114,28 @@ export class Live {
   #options;
   /** @type {Set<Listener>} */
   #listeners = new Set();
-  /** @type {AbortController | undefined} Set while the keys are being read or watched. */
+  /**
+   * Set while the keys are being read or watched.
+   *
+   * @type {AbortController | undefined}
+   */
   #following;
   #isCurrent = false;
-  /** @type {Entry[]} In the order of keys. */
+  /**
+   * The cached pairs, sorted by key.
+   *
+   * @type {Entry[]}
+   */
   #entries = [];
   /** @type {readonly Pair[] | undefined} */
   #value;
   /** The revision of the entries; -1 before the first read. */
   #revision = -1;
-  /** @type {string | undefined} With `last`, the key below which the entries are incomplete. */
+  /**
+   * With `last`, the key below which the entries are incomplete.
+   *
+   * @type {string | undefined}
+   */
   #floor;
   #capacity;
   #readMs = READ_MS;
@@ -113,7 +145,11 @@ export class Live {
   #wasDropped = false;
   #status = UNREPORTED;
   #isWatching = false;
-  /** @type {import('./copy.js').Contact | undefined} Set if a guest serves the watch. */
+  /**
+   * Set if a guest serves the watch.
+   *
+   * @type {import('./copy.js').Contact | undefined}
+   */
   #contact;
   /** The session of the user who has read the entries. */
   #session;
@@ -205,7 +241,8 @@ export class Live {
     this.#startOrStop();
     if (this.#isCurrent) this.#notify(listener);
     let isSubscribed = true;
-    // A listener that has failed still shows its last keys.
+    // This subscription outlasts a failure of the watch, because the listener then still shows its
+    // last keys, which it must drop when the user changes.
     const ignoreUsers = this.#source.calls.users?.onChange(() => {
       this.#dropIfOtherUser();
       queueMicrotask(() => isSubscribed && listener.drop());
@@ -240,7 +277,7 @@ export class Live {
     this.#session = session;
     this.#following?.abort();
     this.#stop();
-    // An empty list would tell the listeners that the new user has no keys.
+    // Reset the value to undefined, because an empty list would mean that the new user has no keys.
     this.#wasDropped ||= Boolean(this.#value);
     [this.#entries, this.#revision, this.#value] = [[], -1, undefined];
     this.#report(false);
@@ -292,7 +329,8 @@ export class Live {
         await this.#applyEvents(watch(revision + 1, signal, retries), bytesOf(kvs), signal);
       } catch (error) {
         const { code } = Object(error);
-        // After a compaction, a restore or a revision that is too large, the next read mends everything.
+        // A compaction, a restore or an oversized revision leaves a gap in the events. A new read
+        // closes it.
         const hasGap = code === Code.OutOfRange || isKind(error, 'EventsTooLarge');
         if (signal.aborted || !(hasGap || RETRYABLE.has(code))) {
           this.#end(controller, userSignal?.aborted ? userSignal.reason : error);
@@ -305,7 +343,8 @@ export class Live {
   }
 
   /**
-   * Returns when a new read is needed, or costs less than the events that a break has missed.
+   * Applies the events of a watch. Returns when a new read is needed, or when it is cheaper than
+   * replaying the events that were missed during a disconnect.
    *
    * @param {ReturnType<Source['watch']>} watch
    * @param {number} readBytes the size of the last read
@@ -345,7 +384,7 @@ export class Live {
     }
     if (hasFailed && onEnd) {
       queueMicrotask(() => onEnd(/** @type {Error} */ (error)));
-      // The subscribers stay, for the next user.
+      // Keep the subscribers, so that they get the keys of the next user.
       for (const { end } of listeners) queueMicrotask(end);
       return;
     }
@@ -359,7 +398,7 @@ export class Live {
     if (way.url === undefined) return this.#source.read(signal, this.#capacity);
     const late = new AbortController();
     const check = () => {
-      // A socket sees whether an answer makes progress.
+      // A store's socket has its own timeout, which sees whether an answer is making progress.
       if (way.capabilities.order === 'serial')
         return void (timer = REAL_TIME.setTimeout(check, this.#readMs));
       const text = `kvorum: a read has had no answer for ${this.#readMs / 1000} s`;
@@ -392,7 +431,12 @@ export class Live {
     this.#publish();
   }
 
-  /** Returns false if too few of the last keys would be left. @param {RawEvent[]} events */
+  /**
+   * Applies events to the entries. Returns false if fewer than `last` keys would remain, so that a
+   * new read is needed.
+   *
+   * @param {RawEvent[]} events
+   */
   #apply(events) {
     const capacity = this.#capacity ?? Infinity;
     const changes = events
@@ -431,7 +475,8 @@ export class Live {
     this.#isWatching = isWatching;
     const { onStatus } = this.#options;
     const status = statusOf(isWatching, this.#overlay?.pending ?? 0, this.#contact);
-    // A copy that is shown offline from the start is marked, too. The first read is no outage.
+    // Do not report the first read as an outage, unless writes are pending. A guest that is offline
+    // from the start is reported, though.
     const isFirstRead = this.#status === UNREPORTED && !isWatching && status.state === 'connecting';
     const isSame = isFirstRead
       ? status.pending === 0
@@ -441,7 +486,10 @@ export class Live {
     if (onStatus) queueMicrotask(() => onStatus(status));
   }
 
-  /** React keeps the caret of an input only if it gets the new text within the input's event. */
+  /**
+   * Computes the value, and notifies the listeners. `isSynchronous` is for React, which keeps the
+   * caret of an input only if it gets the new text during the input's event.
+   */
   #publish(isSynchronous = false) {
     const [before, { optimistic, last = Infinity }] = [this.#value, this.#options];
     this.#overlay?.prune(this.#entries, this.#revision);
@@ -480,7 +528,8 @@ export class Live {
   }
 
   /**
-   * Decodes a pair for the caller. Returns nothing for a value of another type.
+   * Decodes a pair for the caller. If the value is not of the requested type, it reports an error
+   * and returns undefined.
    *
    * @param {Raw} kv
    */

@@ -1,4 +1,5 @@
-// `lock`, `tryLock` and `campaign`: claims whose lease the client renews, and whose holder hears of a loss.
+// `lock`, `tryLock` and `campaign`. The client renews the lease of these claims, and notifies the
+// holder if one is lost.
 
 import { limitArguments } from './arguments.js';
 import { Claim } from './claim.js';
@@ -18,7 +19,7 @@ import { checkOptions } from './options.js';
  * @param {string} name
  * @param {(held: import('../index.js').Held) => T | Promise<T>} work
  * @param {import('../index.js').LockOptions} options
- * @param {boolean} waits otherwise the work runs only if the lock is free
+ * @param {boolean} waits if false, the work runs only if the lock is free
  * @returns {Promise<import('../index.js').LockAttempt<T>>}
  */
 export async function runLocked(parts, name, work, options, waits) {
@@ -46,7 +47,8 @@ export async function campaign(parts, name, value, options) {
   const claim = new Claim(parts, name);
   await claim.take(value, options, true);
   claim.guard();
-  // A leader has no work whose end would release its lease.
+  // Unlike a lock, a leadership has no function whose end releases the lease. So release it when
+  // the leadership is lost, or the client closes.
   claim.signal.addEventListener('abort', () => claim.state === 'lost' && claim.release());
   claim.onClose = () => void claim.release();
   if (claim.signal.aborted) claim.onClose();

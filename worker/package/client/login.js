@@ -1,5 +1,6 @@
-// Wraps a transport (the type `Transport`), and gets a new token when one is refused. Clusters without users
-// need no token, so a user logs in only when a call is refused for lack of a valid token.
+// Wraps a transport (the type `Transport`), and gets a new token when one is refused. Clusters
+// without users need no token, so a user logs in only when a call is refused for lack of a valid
+// token.
 //
 //   call ──► send it ──► refused ──► get a token ──► send the same call again
 //
@@ -23,9 +24,12 @@ import { REAL_TIME } from './time.js';
  * @type {import('../index.js').ErrorKind[]}
  */
 const REFUSED = ['InvalidAuthToken', 'TokenExpired', 'UserEmpty', 'AuthOldRevision'];
-/** A stream ends when so many of a function's tokens in a row were refused, … */
+/** A stream fails once this many tokens of the token function were refused in a row. */
 const REFUSED_TOKENS = 3;
-/** … for this long if one was ever accepted: the function's server may be restarting. */
+/**
+ * If a token was ever accepted, the refusals must also last this long before a stream fails,
+ * because the server that issues the tokens may be restarting.
+ */
 const REFUSAL_GRACE_MS = 30_000;
 
 /**
@@ -55,13 +59,21 @@ export const renewing = (gateway, source) =>
 class Login {
   #transport;
   #credentials;
-  /** @type {{ token?: string }} A new object after each renewal, even if the token is the same. */
+  /**
+   * The current token. Each renewal creates a new object, even for the same token, so that a caller
+   * can see whether its token has been renewed.
+   *
+   * @type {{ token?: string }}
+   */
   #current;
   #renewal = new Renewal(() => this.#obtain());
   /** The renewals since a token was last accepted, and the time of the first of them. */
   #unaccepted = { count: 0, since: 0 };
   #wasAccepted = false;
-  /** The writes that were refused, and have not ended. A new one could overtake them. */
+  /**
+   * The number of refused writes that are being repeated. While there are any, the transport
+   * promises no order, because a new write could overtake them.
+   */
   #repeated = 0;
 
   /**
@@ -95,7 +107,8 @@ class Login {
       answer = await this.#transport.call(path, request, signal, this.#userToken(user), write);
     } catch (error) {
       if (!this.#isRefusal(error)) throw this.#notRefused(error);
-      // A Worker's request may drop a read, which then never ends.
+      // Count only writes. A read needs no order, and it never settles if its Worker's request
+      // ends, which would leave the count too high for ever.
       const count = write ? 1 : 0;
       this.#repeated += count;
       answer = await abortable(this.#renew(used), signal)
@@ -108,7 +121,7 @@ class Login {
 
   /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }, user) {
-    // The application checks its user again for each socket of a store.
+    // Get a fresh token for each socket to a store, so that the application checks its user again.
     const asksFirst = path === CHANNEL && this.#credentials?.isBearer;
     if (asksFirst && !this.#lacksToken) this.#current = {};
     const used = this.#current;
@@ -123,7 +136,7 @@ class Login {
     const refused = (/** @type {Error} */ error) => {
       isRefused = true;
       if (!this.#givesUp) return asksFirst ? again() : void this.#renew(used).then(again, failed);
-      // A later call or stream asks the function again.
+      // Drop the token, so that a later call or stream calls the token function again.
       if (this.#current === used) this.#current = {};
       return lost(new EtcdError(Code.Unauthenticated, error.message));
     };
@@ -135,7 +148,7 @@ class Login {
         return hear(response);
       },
       lost: (/** @type {Error} */ error) => {
-        // A socket closes after its refusal.
+        // A socket closes after a refusal, which has already been handled.
         if (isRefused) return undefined;
         return this.#isRefusal(error) ? refused(error) : lost(this.#notRefused(error));
       },
@@ -167,7 +180,10 @@ class Login {
     return Boolean(this.#credentials?.isBearer) && this.#current.token === undefined;
   }
 
-  /** A wrong password fails at the login itself, but a function's wrong token only when it is used. */
+  /**
+   * Whether too many tokens of the token function were refused. A wrong password needs no such
+   * limit, because the login itself fails, but a wrong token fails only when it is used.
+   */
   get #givesUp() {
     if (!this.#credentials?.isBearer) return false;
     const { count, since } = this.#unaccepted;
@@ -183,13 +199,19 @@ class Login {
   /** @param {any} error */
   #isRefusal(error) {
     if (!this.#credentials || !(error instanceof Error)) return false;
-    // A proxy refuses a bearer in its own words.
+    // A proxy may refuse a bearer token with any message, so the code alone decides.
     if (this.#credentials.isBearer && Object(error).code === Code.Unauthenticated) return true;
     if (this.#credentials.isBearer && isKind(error, 'UserEmpty')) return false;
     return isKind(error, ...REFUSED);
   }
 
-  /** Tokens that expire during an outage were not refused in a row. @template E @param {E} error */
+  /**
+   * Resets the count of refusals, and returns the error. Otherwise tokens that merely expire during
+   * an outage would count as refused in a row.
+   *
+   * @template E
+   * @param {E} error
+   */
   #notRefused(error) {
     this.#unaccepted.count = 0;
     return error;
@@ -219,7 +241,7 @@ class Login {
       this.#current = { token: await this.#credentials?.obtain() };
       count();
     } catch (error) {
-      // An outage is no refusal, however long it lasts.
+      // Count only refusals, so that an outage never ends a stream, however long it lasts.
       if (Object(error).code === Code.Unauthenticated) count();
       throw error;
     }

@@ -2,10 +2,14 @@
 // member chooses its own name.
 
 const SEPARATOR = '~';
-/** With its device, a user has to fit into the name of a file. */
+/** The longest escaped user name. Together with the device name, it must fit into a file name. */
 const USER_CHARS = 160;
 
-/** Escapes what a file's name cannot have. @param {string} user */
+/**
+ * Escapes the characters that a file name cannot contain, and the separator.
+ *
+ * @param {string} user
+ */
 const escaped = (user) =>
   encodeURIComponent(user).replace(/[*~]|%40/g, (it) => ({ '*': '%2A', '~': '%7E' })[it] ?? '@');
 
@@ -23,18 +27,28 @@ export function memberName(user, device) {
   return escaped(user) + SEPARATOR + device;
 }
 
-/** The parts of a member's name. @param {string} name @returns {{ user?: string, device: string }} */
+/**
+ * The parts of a member's name.
+ *
+ * @param {string} name
+ * @returns {{ user?: string, device: string }}
+ */
 export function partsOfName(name) {
   const at = name.indexOf(SEPARATOR);
   try {
     if (at > 0) return { user: decodeURIComponent(name.slice(0, at)), device: name.slice(at + 1) };
   } catch {
-    // Somebody has chosen this name by hand.
+    // The name is not validly escaped, so it was chosen by hand, and has no user.
   }
   return { device: name };
 }
 
-/** A member in etcd's JSON, as the client shows it. @param {any} member @returns {import('../index.js').Member} */
+/**
+ * Converts a member from etcd's JSON to the form that the client returns.
+ *
+ * @param {any} member
+ * @returns {import('../index.js').Member}
+ */
 export function shownMember({ ID, name = '', peerURLs = [], clientURLs = [], isLearner, isGuest }) {
   const { user } = partsOfName(name);
   const member = { id: ID, name, peerURLs, clientURLs, isLearner: isLearner ?? false };

@@ -1,4 +1,4 @@
-// The types that an option can have, each with its name for an error.
+// The types that an option can have. Each has a name for error messages.
 
 /** @typedef {{ name: string, has(value: any): boolean }} OptionType */
 
@@ -11,10 +11,18 @@ export const either = (...types) =>
     types.some(({ has }) => has(value)),
   );
 
-/** The tag of an object, such as `Map`. Unlike `instanceof`, it also works across realms. @param {unknown} value */
+/**
+ * The tag of an object, such as `Map`. Unlike `instanceof`, it also works across realms.
+ *
+ * @param {unknown} value
+ */
 export const tagOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
 
-/** Whether a value keeps its contents in its fields, unlike a `Map` or a promise. @param {unknown} value */
+/**
+ * Whether a value is an object whose contents are its properties, unlike a `Map` or a promise.
+ *
+ * @param {unknown} value
+ */
 export const hasFields = (value) => ['Object', 'Module'].includes(tagOf(value));
 
 export const FLAG = optionType('true or false', (value) => typeof value === 'boolean');
@@ -38,5 +46,5 @@ export const SIGNAL = optionType(
   (value) => typeof value?.addEventListener === 'function' && 'aborted' in value,
 );
 
-/** For an option whose function checks it, and has more to say than its type. */
+/** Accepts any value, for an option that its function checks itself, with a more specific error. */
 export const CHECKED_LATER = optionType('anything', () => true);

@@ -1,4 +1,5 @@
-// Checks options, because a misspelt one, or one of another type, would be ignored silently.
+// Checks options, because one that is misspelt or has the wrong type would otherwise be ignored
+// silently.
 
 import { KNOWN_OPTIONS, SYNONYMS } from './known-options.js';
 import { hasFields, tagOf } from './option-types.js';
@@ -28,18 +29,34 @@ export function checkOptions(caller, given, types = KNOWN_OPTIONS[caller]) {
   return options;
 }
 
-/** Throws if an argument has another type. @param {string} what @param {unknown} value @param {OptionTypes[string]} type */
+/**
+ * Throws if an argument has another type.
+ *
+ * @param {string} what
+ * @param {unknown} value
+ * @param {OptionTypes[string]} type
+ */
 export function checkArgument(what, value, type) {
   if (!type.has(value)) throw wrongType(what, value, type);
 }
 
-/** Throws if the options select a range in more than one way. @param {import('../index.js').KeysOptions} options */
+/**
+ * Throws if the options select a range in more than one way.
+ *
+ * @param {import('../index.js').KeysOptions} options
+ */
 export function checkRange({ prefix, fromKey, rangeEnd }) {
   if (prefix ? fromKey || rangeEnd !== undefined : fromKey && rangeEnd !== undefined)
     throw new TypeError('give only one of prefix, fromKey and rangeEnd');
 }
 
-/** Copies the options of an instance of a class. @param {string} caller @param {any} given @param {OptionTypes} types */
+/**
+ * Copies the options of an instance of a class.
+ *
+ * @param {string} caller
+ * @param {any} given
+ * @param {OptionTypes} types
+ */
 function withInherited(caller, given, types) {
   if (!hasFields(given))
     throw new TypeError(`the options of ${caller} must be an object, not ${shown(given)}`);
@@ -47,14 +64,19 @@ function withInherited(caller, given, types) {
   for (const name of hiddenNames(given)) {
     const value = given[name];
     const isMethod = typeof value === 'function';
-    // A class may have further methods, but not one that seems meant as an option.
+    // Ignore the other methods of a class, unless one looks like a misspelt option.
     if (isMethod && !Object.hasOwn(types, name) && !isMisspelt(name, given, types)) continue;
     options[name] = isMethod ? value.bind(given) : value;
   }
   return options;
 }
 
-/** The names that a spread misses, except those that all objects have. @param {object} object */
+/**
+ * Yields the names that a spread would not copy: inherited and non-enumerable ones, except those of
+ * `Object.prototype`.
+ *
+ * @param {object} object
+ */
 function* hiddenNames(object) {
   const isHidden = (/** @type {string} */ name) =>
     !(name in Object.prototype) && !Object.prototype.propertyIsEnumerable.call(object, name);
@@ -69,7 +91,7 @@ const isMisspelt = (name, given, types) =>
   );
 
 /**
- * Names a value that is not what was expected, for an error.
+ * Describes an unexpected value for an error message.
  *
  * @param {unknown} value
  */
@@ -84,7 +106,7 @@ export function shown(value) {
 
 /** @param {string} what @param {unknown} value @param {OptionTypes[string]} type */
 function wrongType(what, value, type) {
-  // A number in place of a text may be a password.
+  // Do not quote a number that was given instead of a text, because it may be a password.
   const given = typeof value === 'number' && type.has('') ? 'a number' : shown(value);
   return new TypeError(`${what} is ${type.name}, and not ${given}`);
 }
@@ -116,7 +138,12 @@ function distance(one, other) {
   return a !== b && (a.startsWith(b) || b.startsWith(a)) ? 1 : editDistance(a, b);
 }
 
-/** The letters to add, drop or replace, regardless of their case. @param {string} one @param {string} other */
+/**
+ * The number of letters to add, drop or replace to turn one name into the other, ignoring case.
+ *
+ * @param {string} one
+ * @param {string} other
+ */
 function editDistance(one, other) {
   const [a, b] = [one.toLowerCase(), other.toLowerCase()];
   let row = Array.from({ length: b.length + 1 }, (_, index) => index);

@@ -1,9 +1,14 @@
-// What an error says of its write: that it certainly had no effect, or nothing.
+// Determines from an error whether its write certainly had no effect, or may have been applied.
 
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 
-/** @type {number[]} The codes of requests that had no effect, unless only their answer was refused. */
+/**
+ * The error codes which mean that a request had no effect. The exception is a request that was
+ * applied, and whose answer was then refused, for example for its size.
+ *
+ * @type {number[]}
+ */
 const REFUSALS = [
   Code.InvalidArgument,
   Code.NotFound,
@@ -21,17 +26,23 @@ export const hadNoEffect = (error) =>
   (Object(error).notApplied ??
     (Object(error).unsent ||
       isKind(error, 'Offline', 'NotWritten', 'Overloaded') ||
-      // A guest that has ended takes no calls. Those that it had are lost with another code.
+      // A guest that has ended refuses new calls with `Aborted`. Calls that were already in flight
+      // fail with another code.
       (error.code === Code.Aborted && isKind(error, 'MemberRemoved', 'ClusterReplaced')) ||
       (REFUSALS.includes(error.code) &&
         !isKind(error, 'AppliedWithoutAnswer', 'MessageTooLarge'))));
 
-/** Whether a write was refused for a reason that may pass. @param {unknown} error */
+/**
+ * Whether a write was refused for a temporary reason, so that a retry may succeed.
+ *
+ * @param {unknown} error
+ */
 export const isTransientRefusal = (error) =>
   isKind(error, 'RateLimited', 'TooManyRequests', 'Overloaded', 'NoToken');
 
 /**
- * An error with the field `notApplied`. It is a copy, because one error may end several writes.
+ * Returns a copy of an error with the field `notApplied`. It copies, because one error may fail
+ * several writes with different outcomes.
  *
  * @param {any} error
  * @param {boolean} notApplied
@@ -42,7 +53,11 @@ export function withOutcome(error, notApplied) {
   return Object.assign(copy, error, { stack: error.stack, notApplied });
 }
 
-/** The error of a write that has had no answer. @param {string} reason */
+/**
+ * The error for a write that got no answer, and so may have been applied.
+ *
+ * @param {string} reason
+ */
 export function unknownOutcome(reason) {
   const text = `${reason}; the write may have been applied`;
   return withOutcome(new EtcdError(Code.Unavailable, text, { kind: 'NoAnswer' }), false);

@@ -1,9 +1,10 @@
-// The client's own writes that a `live()` view does not have from its watch yet.
+// The client's own writes that a `live()` view shows before its watch has delivered them.
 //
 //   call ──► pending ──► answered with a revision ──► the view has that revision ──► dropped
 //               └──────► refused, or of unknown outcome ──────────────────────────► dropped
 //
-// The answer and the event may come in either order. A write stays until both have, so nothing flickers.
+// The answer and the event may arrive in either order. A write stays in the overlay until both have
+// arrived, so that the view does not flicker.
 
 import { toBytes } from './bytes.js';
 import { decode } from './decode.js';
@@ -19,16 +20,32 @@ import { bytesOfKey, contains, overlap } from './keys.js';
 
 export class Overlay {
   #prefixBytes;
-  /** @type {Map<Write, Change[]>} The writes without an answer. */
+  /**
+   * The writes without an answer.
+   *
+   * @type {Map<Write, Change[]>}
+   */
   #pending = new Map();
-  /** @type {Map<string, Change[]>} The changes of single keys, in the order of their calls. */
+  /**
+   * The changes of single keys, in the order of their calls.
+   *
+   * @type {Map<string, Change[]>}
+   */
   #byKey = new Map();
-  /** @type {Set<Change>} The deletions of ranges. */
+  /**
+   * The deletions of ranges.
+   *
+   * @type {Set<Change>}
+   */
   #ranges = new Set();
   /** @type {Set<Change>} */
   #answered = new Set();
 
-  /** @param {import('./calls.js').Calls} calls @param {Range} view @param {(isCall: boolean) => void} changed */
+  /**
+   * @param {import('./calls.js').Calls} calls
+   * @param {Range} view
+   * @param {(isCall: boolean) => void} changed
+   */
   constructor({ session, namespace }, view, changed) {
     this.#prefixBytes = namespace.length;
     let isReady = false;
@@ -40,25 +57,32 @@ export class Overlay {
     isReady = true;
   }
 
-  /** The writes without an answer. */
+  /** The number of writes without an answer. */
   get pending() {
     return this.#pending.size;
   }
 
   /**
-   * Returns a function that drops the writes which are answered now. A read that begins now has them,
-   * unless a restore has undone them, and then their revisions mean nothing.
+   * Call this before a read. It returns a function that drops the writes which had been answered by
+   * then, because the read includes them. Their revisions cannot decide that, since a restore may
+   * have undone the writes and reset the revision.
    */
   beforeRead() {
     const answered = [...this.#answered];
     return () => answered.forEach((change) => (change.revision = 0));
   }
 
-  /** Drops the writes that the view has. @param {Entry[]} entries @param {number} revision that of the view */
+  /**
+   * Drops the writes whose events the view has received.
+   *
+   * @param {Entry[]} entries
+   * @param {number} revision the view's revision
+   */
   prune(entries, revision) {
     for (const change of this.#answered) {
       const isCovered = (/** @type {Range} */ { key }) => contains(change, key);
-      // A deletion that has found nothing in the view brings no event.
+      // A deletion that matched no key in the view causes no event, so drop it once it hides
+      // nothing.
       const hidesNothing = () =>
         !entries.some(isCovered) &&
         ![...this.#answered].some((put) => put.value !== undefined && isCovered(put));
@@ -105,7 +129,8 @@ export class Overlay {
         this.#ranges.add(change);
         continue;
       }
-      // The listener of another view may have made a later write meanwhile.
+      // Insert the change in the order of the calls: the listener of another view may already have
+      // made a later write.
       others.splice(others.findLastIndex(({ number }) => number <= write.number) + 1, 0, change);
       this.#byKey.set(change.key, others);
     }
@@ -113,7 +138,10 @@ export class Overlay {
     return true;
   }
 
-  /** @param {Write} write @param {unknown} answer none if the write has failed, or is replaced */
+  /**
+   * @param {Write} write
+   * @param {unknown} answer undefined if the write has failed or was replaced
+   */
   #settle(write, answer) {
     const [changes = [], { method }] = [this.#pending.get(write), write.call];
     const outcome = changes.length > 0 && answer && method && decode(method, answer, {});
@@ -129,7 +157,10 @@ export class Overlay {
     return this.#pending.delete(write);
   }
 
-  /** @param {Change} change @param {boolean} withEarlier whether the earlier changes of its key go too */
+  /**
+   * @param {Change} change
+   * @param {boolean} withEarlier whether to drop the earlier changes of its key too
+   */
   #drop(change, withEarlier) {
     this.#answered.delete(change);
     if (this.#ranges.delete(change)) return;
@@ -140,7 +171,12 @@ export class Overlay {
   }
 }
 
-/** The puts and deletions of a transaction without conditions. @param {any} txn @returns {any[]} */
+/**
+ * The puts and deletions of a transaction without conditions.
+ *
+ * @param {any} txn
+ * @returns {any[]}
+ */
 const certainChanges = ({ compare, success = [] }) =>
   (compare?.length ? [] : success)
     .map((/** @type {any} */ op) => op.request_put ?? op.request_delete_range)

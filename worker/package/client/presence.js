@@ -28,16 +28,32 @@ import { ttlField } from './ttl.js';
  * @property {AbortSignal[]} closedBy
  */
 
-/** The path of a store's socket. */
+/** The path of the stream by which a store keeps a key of presence. */
 export const PRESENT = '/v3/kvorum/present';
-/** The field of an empty transaction that only a store with these paths sends back. */
+/**
+ * A field of an empty transaction, to detect support for `PRESENT`. Only a store that supports it
+ * sends the field back.
+ */
 export const HAS_PRESENCE = 'kvorum_presence';
 
-/** The TTL of the lease. A hidden tab runs its timers only once a minute. */
+/**
+ * The default TTL of the lease, outside a page and in one. A page needs a longer TTL, because a
+ * hidden tab runs its timers only once a minute.
+ */
 const [LEASE_SECONDS, PAGE_LEASE_SECONDS] = [15, 120];
-/** @type {unknown[]} The codes after which a newcomer tries again. 11 is that of a restored store. */
+/**
+ * The error codes after which the client always retries, even before its key was first put.
+ * `OutOfRange` means that the store was restored.
+ *
+ * @type {unknown[]}
+ */
 const TEMPORARY = [Code.Unavailable, Code.DeadlineExceeded, Code.OutOfRange];
-/** @type {unknown[]} The further codes that end nobody who is present: of limits, proxies and late sockets. */
+/**
+ * Further error codes after which the client retries once its key has been put. They come from
+ * limits, proxies, and sockets that were replaced.
+ *
+ * @type {unknown[]}
+ */
 const PASSING = [Code.ResourceExhausted, Code.Unknown, Code.Internal, Code.Aborted];
 
 /**
@@ -64,13 +80,19 @@ class Keeper {
   #key;
   #value;
   #ttl;
-  /** The request for a store. By its ID a new socket replaces the one before it. */
+  /**
+   * The request for a store. Its ID lets the store replace this presence's old socket by a new one.
+   */
   #request;
   #usesSocket = false;
   #hasArrived = false;
   /** @type {string | undefined} */
   #lastLease;
-  /** @type {(() => void) | undefined} Releases the lock of that lease, after which other tabs revoke it. */
+  /**
+   * Releases the browser lock that guards `#lastLease`. Other tabs then revoke that lease.
+   *
+   * @type {(() => void) | undefined}
+   */
   #unlockLast;
   /** @type {import('../index.js').Lease | undefined} */
   #lease;
@@ -82,7 +104,13 @@ class Keeper {
   /** @type {Promise<void> | undefined} */
   #deleting;
 
-  /** @param {Parts} parts @param {Data} key @param {Data} value @param {number} ttl @param {Retries} retries */
+  /**
+   * @param {Parts} parts
+   * @param {Data} key
+   * @param {Data} value
+   * @param {number} ttl
+   * @param {Retries} retries
+   */
   constructor(parts, key, value, ttl, retries) {
     this.#parts = parts;
     this.#key = key;
@@ -94,7 +122,11 @@ class Keeper {
     this.signal = anySignal([this.#over.signal, ...parts.closedBy]);
   }
 
-  /** Resolves when the key is there. @param {AbortSignal} [signal] */
+  /**
+   * Resolves when the key is there.
+   *
+   * @param {AbortSignal} [signal]
+   */
   async start(signal) {
     const { etcd, time } = this.#parts;
     const probe = () => etcd.call('kv/txn', { [HAS_PRESENCE]: true }, { signal });
@@ -109,7 +141,7 @@ class Keeper {
   async leave() {
     if (this.signal.aborted) return;
     this.#over.abort(new EtcdError(Code.Canceled, 'this presence has left', { kind: 'Closed' }));
-    // The write is called at once, so that a `close()` that follows finishes it.
+    // Start the deletion synchronously, so that a `close()` right after `leave()` waits for it.
     this.#deleting = this.#delete();
     await Promise.all([this.#deleting, this.#running]);
   }
@@ -154,7 +186,7 @@ class Keeper {
     this.#resolve();
   }
 
-  /** Rejects when the socket is lost. */
+  /** Keeps the key by a socket to a store. Rejects when the socket is lost. */
   async #bySocket() {
     const resumes = this.#hasArrived;
     const request = addPrefixes(this.#parts.namespace, PRESENT, { ...this.#request, resumes });
@@ -162,7 +194,8 @@ class Keeper {
     let stream;
     const ended = new AbortController();
     const isLost = new Promise((_, lost) => {
-      // A browser keeps the socket of a page to which its user may go back.
+      // Close the socket when the user navigates away. The browser would keep it open, and the key
+      // present, while the page is in its back/forward cache.
       const hide = () =>
         lost(routine(new EtcdError(Code.Unavailable, 'the page is no longer shown')));
       globalThis.document?.defaultView?.addEventListener('pagehide', hide, ended);
@@ -174,14 +207,18 @@ class Keeper {
     });
   }
 
-  /** Resolves when the lease is lost. */
+  /** Keeps the key by a lease. Resolves when the lease is lost. */
   async #byLease() {
     const { etcd, time, way } = this.#parts;
     const lease = await etcd.lease(this.#ttl, { signal: this.signal });
     this.#lease = lease;
     const signal = anySignal([this.signal, lease.signal]);
     const page = globalThis.document?.defaultView;
-    /** @type {Promise<unknown> | undefined} Set once the page is hidden, from where its user may go back. */
+    /**
+     * Set after `pagehide`. Resolves if the user returns to the page.
+     *
+     * @type {Promise<unknown> | undefined}
+     */
     let shownAgain;
     const hide = () => {
       const options = { once: true, signal: this.signal };
@@ -194,11 +231,12 @@ class Keeper {
       for (;;) {
         const put = () => this.#put(lease.id, signal);
         const { revision } = await repeat(put, time, { signal, withinMs: Infinity });
-        // A lease that was only presumed lost has kept the key until now.
+        // Release the previous lease only now: if it was still alive, it has kept the key until
+        // this put.
         if (this.#lastLease !== lease.id) this.#unlockLast?.();
         [this.#lastLease, this.#unlockLast] = [lease.id, unlock];
         this.#onArrival();
-        // This also returns after a compaction.
+        // `deleted` also returns after a compaction, when the key may still exist.
         await deleted(etcd, this.#key, revision, signal);
         await this.#pause();
       }
@@ -213,8 +251,8 @@ class Keeper {
   }
 
   /**
-   * Puts the key. Later that is only done if it is missing, or has an earlier lease of this presence,
-   * which was only presumed lost.
+   * Puts the key. After the first time, it does so only if the key is missing, or still has the
+   * previous lease of this presence, which the client had presumed lost.
    *
    * @param {string} lease
    * @param {AbortSignal} signal

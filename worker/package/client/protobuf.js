@@ -1,4 +1,4 @@
-// Reads and writes the fields of protobuf messages, for the few that the package looks into.
+// Reads and writes protobuf fields, for the few messages that the package has to inspect.
 
 import { toBytes } from './bytes.js';
 

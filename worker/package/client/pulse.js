@@ -1,16 +1,17 @@
-// Notices a connection that has gone silent, as after a change of network.
+// Detects a connection that has gone silent, for example after a change of network.
 //
 //   socket   the store begins with ALIVE, and the platform answers each PING with it
 //   HTTP     the response has the header HEARTBEAT, and a space every BEAT_MS
 //
-// Other servers promise neither, so a read checks them once they have first answered.
+// Other servers send no heartbeats, so after their first answer the client probes them with a read.
 //
 // A pulse counts its own beats, and never reads a clock. In a hidden or frozen tab timers are late,
 // but messages are not held back longer than timers, so an answer arrives before the last beat.
 
 import { REAL_TIME } from './time.js';
 
-// Both have the form of a store's markers. A store ignores one that it does not wait for.
+// Both messages have the form of a store's flow control markers. That is harmless, because a store
+// ignores a marker that it is not waiting for.
 export const PING = '{"acknowledge":"ping"}';
 export const ALIVE = '{"acknowledge":"alive"}';
 export const HEARTBEAT = 'Kvorum-Heartbeat';
@@ -19,7 +20,11 @@ const SILENT_BEATS = 3;
 
 export class Pulse {
   #onSilence;
-  /** @type {(() => void) | undefined} Set once the server has promised signs of life. */
+  /**
+   * Requests a heartbeat. Set once the server has announced that it sends them.
+   *
+   * @type {(() => void) | undefined}
+   */
   #ping;
   #checkOf;
   /** @type {(() => Promise<boolean>) | undefined} */
@@ -30,7 +35,8 @@ export class Pulse {
 
   /**
    * @param {(error: Error) => void} onSilence is called at most once, and not after `stop`
-   * @param {() => (() => Promise<boolean>) | undefined} [checkOf] returns the read for a server that promises nothing
+   * @param {() => (() => Promise<boolean>) | undefined} [checkOf] returns the probe for a server
+   *   without heartbeats
    */
   constructor(onSilence, checkOf) {
     this.#checkOf = checkOf;
@@ -39,15 +45,15 @@ export class Pulse {
   }
 
   /**
-   * Notes that the server has promised signs of life.
+   * Records that the server sends heartbeats.
    *
-   * @param {() => void} [ping] asks for one, if they do not come unasked
+   * @param {() => void} [ping] requests one, if the server sends them only on request
    */
   expect(ping = () => {}) {
     this.#ping = ping;
   }
 
-  /** Notes anything that the server has sent. */
+  /** Records that the server has sent something, which shows that the connection works. */
   hear() {
     this.#silentBeats = 0;
     this.#check = this.#ping ? undefined : this.#checkOf?.();

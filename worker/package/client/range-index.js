@@ -1,7 +1,8 @@
-// Finds the writes that a new one follows, when some of them have ranges. It divides all keys into
-// segments, each with the last write that changes it, and those that have compared it since.
+// Finds the earlier writes that a new write conflicts with, when some writes have key ranges.
 //
-// A change makes one segment of all that it covers, so it stands for their writes from then on.
+// The index divides the key space into segments. Each has the last write that changed it, and the
+// writes that have compared it since. A change merges all segments that it covers into one: it
+// waits for their writes, so later writes need only wait for it.
 
 /**
  * @template Write
@@ -13,17 +14,25 @@
  * @typedef {{ key: string, changer?: Write, comparers?: Comparers<Write> }} Segment ends where the next begins
  */
 
-/** Follows all keys. */
+/** A key that sorts after all real keys. */
 const NO_END = '\uffff';
 
 /** @template {{ accesses: import('./footprint.js').Access[] }} Write */
 export class RangeIndex {
-  /** The writes that were added, also those that have ended. */
+  /** The number of writes that were added, including those that have ended. */
   count = 0;
-  /** @type {Segment<Write>[]} In the order of their keys. */
+  /**
+   * The segments, sorted by key.
+   *
+   * @type {Segment<Write>[]}
+   */
   #segments = [{ key: '' }];
 
-  /** Adds a write, and returns the writes that it follows directly. @param {Write} write */
+  /**
+   * Adds a write, and returns its direct predecessors: the writes that it has to wait for.
+   *
+   * @param {Write} write
+   */
   add(write) {
     /** @type {Set<Write>} */
     const earlier = new Set();
@@ -43,7 +52,11 @@ export class RangeIndex {
     return earlier;
   }
 
-  /** Lets a segment begin at a key, and returns its position. @param {string} key */
+  /**
+   * Splits the segment that contains a key, so that one begins at that key. Returns its index.
+   *
+   * @param {string} key
+   */
   #splitAt(key) {
     const segments = this.#segments;
     let [low, high] = [0, segments.length];

@@ -1,6 +1,6 @@
-// Whether an interactive client reaches its server by HTTP. A write that fails on its way has an unknown
-// outcome, so during an outage a read goes first. An overloaded server gets only that read too, after
-// pauses that grow for all writes together.
+// Tracks whether an interactive client can reach its server by HTTP. A write that fails in transit
+// has an unknown outcome, so during an outage the client probes with a read before it sends a
+// write. It also probes an overloaded server, with a back-off that all writes share.
 
 import { abortable } from './abortable.js';
 import { isKind } from './error-kinds.js';
@@ -8,11 +8,16 @@ import { Code, EtcdError } from './error.js';
 
 const PROBE_MS = 5000;
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [50, 30_000];
-/** The time without a refusal after which the pauses begin anew. */
+/** The back-off is reset after this long without a refusal. */
 const CALM_MS = 5000;
 const NO_PAUSE = { ms: 0, endsAt: -Infinity };
 
-/** A proxy's status 500 or 52x has the code `Unknown`. @param {any} error */
+/**
+ * Whether an error means that the server is unreachable. `ProxyFailed` is a proxy's status 500 or
+ * 52x, which has the code `Unknown`.
+ *
+ * @param {any} error
+ */
 const isOutage = (error) => error?.code === Code.Unavailable || isKind(error, 'ProxyFailed');
 /** @param {unknown} error */
 const isOverload = (error) => isKind(error, 'Overloaded');
@@ -26,7 +31,10 @@ export class Reach {
   /** @type {Promise<void> | undefined} */
   #probe;
 
-  /** @param {import('./transport.js').Transport} transport @param {import('./time.js').Time} time */
+  /**
+   * @param {import('./transport.js').Transport} transport
+   * @param {import('./time.js').Time} time
+   */
   constructor(transport, time) {
     this.#transport = transport;
     this.#time = time;
@@ -39,7 +47,7 @@ export class Reach {
     );
   }
 
-  /** The time for which writes still have to spare an overloaded server. */
+  /** How much longer writes must back off from an overloaded server. */
   get pauseMs() {
     return Math.max(this.#pause.endsAt - this.#time.now(), 0);
   }
@@ -54,12 +62,17 @@ export class Reach {
     this.#pause = { ms, endsAt: now + ms * (0.5 + this.#time.random() / 2) };
   }
 
-  /** Notes that the server has taken a write, after which the pauses begin anew. */
+  /** Records that the server has accepted a write, which resets the back-off. */
   recordWrite() {
     this.#pause = NO_PAUSE;
   }
 
-  /** Resolves if the server answers a read, be it with a refusal other than for its load. @param {AbortSignal} [signal] */
+  /**
+   * Probes the server with a read. Resolves if it answers, even with an error, unless that error
+   * means an outage or overload.
+   *
+   * @param {AbortSignal} [signal]
+   */
   check(signal) {
     this.#probe ??= this.#read().finally(() => (this.#probe = undefined));
     return abortable(this.#probe, signal);

@@ -1,7 +1,8 @@
-// One renewal of a token for all calls that need it. They go on in the order in which they joined.
+// Shares one renewal of a token among all calls that need it. They resume in the order in which
+// they joined.
 //
-// In a Worker, the renewal may belong to a request that has ended, and then never settles. So a call
-// that waits for another's renewal begins its own after a while.
+// In a Worker, the renewal may belong to a request that has ended, and then never settles. So a
+// call that waits for another call's renewal starts its own after a timeout.
 
 import { REAL_TIME } from './time.js';
 import { IS_WORKER, extendRequest } from './worker-requests.js';
@@ -12,7 +13,12 @@ const TAKE_OVER_MS = 2000;
 
 export class Renewal {
   #obtain;
-  /** @type {Set<Waiter>} Each has its own promise, because a promise belongs to one request. */
+  /**
+   * The waiting calls. Each has its own promise, because in a Worker a promise belongs to one
+   * request.
+   *
+   * @type {Set<Waiter>}
+   */
   #waiters = new Set();
   /** The number of the last attempt. */
   #attempt = 0;
@@ -26,7 +32,11 @@ export class Renewal {
     return this.#waiters.size > 0;
   }
 
-  /** Joins the renewal in flight, or begins one. @returns {Promise<void>} */
+  /**
+   * Joins the renewal in flight, or begins one.
+   *
+   * @returns {Promise<void>}
+   */
   join() {
     return new Promise((resolve, reject) => {
       const waiter = { resolve, reject };
@@ -41,7 +51,8 @@ export class Renewal {
     this.#attempt += 1;
     /** @param {(waiter: Waiter) => void} settle */
     const end = (settle) => {
-      // Another attempt has served the owner. Later waiters need a later token.
+      // Another attempt has already settled this owner. Those that wait now need a newer token than
+      // this one.
       if (!this.#waiters.has(owner)) return;
       this.#waiters.forEach(settle);
       this.#waiters.clear();
@@ -53,7 +64,12 @@ export class Renewal {
     extendRequest(attempt);
   }
 
-  /** The timer is never cleared: the renewal may end in another request, which cannot do that. @param {Waiter} waiter */
+  /**
+   * Starts a new attempt if the current one has not ended in time. The timer is never cleared,
+   * because the renewal may end in another request of the Worker, which cannot clear it.
+   *
+   * @param {Waiter} waiter
+   */
   #takeOverIfStalled(waiter) {
     const attempt = this.#attempt;
     REAL_TIME.setTimeout(() => {

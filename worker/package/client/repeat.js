@@ -1,4 +1,4 @@
-// Repeats a step that does no harm if it happens twice, while its server restarts.
+// Retries an idempotent step while its server is unavailable, for example during a restart.
 
 import { Code } from './error.js';
 import { withOutcome } from './outcome.js';

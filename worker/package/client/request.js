@@ -1,5 +1,6 @@
-// The one form of a request for keys. It has the fields of etcd's JSON, but full keys as in keys.js,
-// and values as text or bytes. It shares nothing with its caller, so it can wait. encode.js encodes it.
+// The internal form of a key-value request. It has the fields of etcd's JSON, but keys are full
+// keys as in keys.js, and values are text or bytes. It shares no mutable data with the caller, so
+// it can be queued safely. encode.js encodes it.
 
 import { toBytes } from './bytes.js';
 import { keyOf, prefixed, rangeOf } from './keys.js';
@@ -25,7 +26,11 @@ const COMPARED = {
   lease: ['LEASE', 'lease', leaseOf],
 };
 
-/** @type {Record<string, number>} The arguments of each operation, with its options as the last. */
+/**
+ * The number of arguments of each operation. The last one is its options.
+ *
+ * @type {Record<string, number>}
+ */
 const ARGUMENTS = { put: 3, get: 2, delete: 2, txn: 1 };
 
 /** @param {Key} namespace @param {Data} data @param {import('../index.js').GetOptions} [options] */
@@ -67,7 +72,11 @@ export function putRequest(namespace, data, value, options = {}) {
   };
 }
 
-/** @param {Key} namespace @param {Data} data @param {import('../index.js').DeleteOptions} [options] */
+/**
+ * @param {Key} namespace
+ * @param {Data} data
+ * @param {import('../index.js').DeleteOptions} [options]
+ */
 export function deleteRequest(namespace, data, options = {}) {
   const { key, range_end } = rangeOf(namespace, data, options);
   return { key, range_end, prev_kv: options.prevKv };

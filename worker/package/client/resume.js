@@ -1,4 +1,4 @@
-// Leases and locks that outlive their client: another one takes them up by their ID.
+// Leases and locks that outlive their client. Another client resumes them by their ID.
 
 import { taking } from './arguments.js';
 import { Claim, lockLost } from './claim.js';
@@ -50,12 +50,12 @@ export async function resumeLease(etcd, id, options, time) {
 }
 
 /**
- * Takes a lock as `lock` does, and then leaves it to its lease.
+ * Takes a lock as `lock` does, but does not renew it: it lasts until its lease ends.
  *
  * @param {import('./claim.js').Parts} parts
  * @param {string} name
  * @param {import('../index.js').LockOptions} options
- * @param {boolean} waits otherwise the result is null if the lock is not free
+ * @param {boolean} waits if false, the result is null if the lock is not free
  */
 export async function acquire(parts, name, options, waits) {
   const { etcd, time } = parts;
@@ -63,7 +63,7 @@ export async function acquire(parts, name, options, waits) {
   if (!(await claim.take(options.value ?? '', options, waits))) return null;
   const { lease } = claim.queuedKey;
   try {
-    // The wait may have used up a part of the lease's time.
+    // Renew the lease, so that the caller gets its full TTL however long the wait was.
     if (waits) await renewLock(etcd, name, lease.id, options, time);
   } catch (error) {
     await claim.release();
@@ -95,7 +95,8 @@ const renewLock = (etcd, name, id, options, time) =>
 export async function resumeLock(etcd, name, id, options, time) {
   checkId(id);
   const holder = await leader(etcd, name, options);
-  // The queue of a name also has the keys of the locks below it, such as NAME/1.
+  // The prefix of a lock also contains the keys of nested locks, such as NAME/1. Those do not hold
+  // this lock.
   if (holder?.lease !== id || holder.key.includes('/', name.length + 1))
     throw new EtcdError(Code.NotFound, `kvorum: ${id} does not hold the lock ${name}`, {
       kind: 'LockLost',

@@ -1,6 +1,7 @@
-// When a watch, `live()` or a presence tries again, and what its application hears of that.
+// The back-off of watches, `live()` and presence, and the reports of their errors to the
+// application.
 //
-//   after a failure   20 ms, doubling up to 1 s; in a long outage a tenth of its time, up to 15 s
+//   after a failure   20 ms, doubling up to 1 s; in a long outage a tenth of its duration, up to 15 s
 //   after a refusal   20 ms, doubling up to 30 s
 //   Retry-After       at least that time
 //   a routine error   20 ms, every other time: a new token or socket could expire during a long pause
@@ -13,14 +14,17 @@ import { linkSignals } from './signals.js';
 const FIRST_MS = 20;
 const SHORT_OUTAGE_MS = 1000;
 const LONG_OUTAGE_MS = 15_000;
-/** The part of an outage by which the pause may prolong it. */
+/** In a long outage, the pause grows to this fraction of the outage so far. */
 const OUTAGE_SHARE = 0.1;
 const REFUSAL_MS = 30_000;
-/** A connection that is lost sooner than this does not end the doubling. */
+/** A connection must last this long to reset the back-off. */
 const STEADY_MS = 1000;
-/** Clients that were given the same time come back spread over this part of it. */
+/**
+ * The jitter added to `Retry-After`, as a fraction of it, so that clients do not all return at
+ * once.
+ */
 const SPREAD = 0.1;
-/** A wrong header must not silence a client for days. */
+/** The cap on `Retry-After`, so that a wrong header cannot stop a client for days. */
 const RETRY_AFTER_MAX_SECONDS = 3600;
 
 /** @type {WeakSet<object>} */
@@ -29,9 +33,11 @@ const refusals = new WeakSet();
 const routines = new WeakSet();
 
 /**
- * Marks the error of a server that runs, but does not let the client in.
+ * Marks an error as a refusal: the server is running, but rejects the client. Refusals get a longer
+ * back-off.
  *
- * @template {object} E @param {E} error
+ * @template {object} E
+ * @param {E} error
  */
 export function refusal(error) {
   refusals.add(error);
@@ -39,9 +45,11 @@ export function refusal(error) {
 }
 
 /**
- * Marks an error by which the client itself asks for a new connection. It is not reported.
+ * Marks an error as routine: the client itself wants a new connection. Such an error is not
+ * reported to the application.
  *
- * @template {object} E @param {E} error
+ * @template {object} E
+ * @param {E} error
  */
 export function routine(error) {
   routines.add(error);
@@ -52,20 +60,28 @@ export function routine(error) {
 export const isRoutine = (error) => routines.has(error);
 
 /**
- * Gives an error the seconds of a response's `Retry-After`, which is a number or a date.
+ * Sets `retryAfter` on an error, in seconds, from the header `Retry-After`, which is a number or a
+ * date.
  *
- * @template {object} E @param {E} error @param {Headers | undefined} headers
+ * @template {object} E
+ * @param {E} error
+ * @param {Headers | undefined} headers
  */
 export function withRetryAfter(error, headers) {
   const text = headers?.get('Retry-After')?.trim() ?? '';
-  // The client's clock may be wrong.
+  // Prefer the server's date, because the client's clock may be wrong.
   const now = Date.parse(headers?.get('Date') ?? '') || Date.now();
   const date = /^[A-Z]/.test(text) ? Date.parse(text) : NaN;
   const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : Math.ceil((date - now) / 1000);
   return seconds > 0 ? Object.assign(error, { retryAfter: seconds }) : error;
 }
 
-/** The milliseconds for which an error, or the failed login behind it, asks to wait. @param {any} error */
+/**
+ * The wait in milliseconds that `Retry-After` demands, in an error or in the failed login that
+ * caused it. It is 0 if there is none.
+ *
+ * @param {any} error
+ */
 export function demandedMs(error) {
   const seconds = error?.retryAfter ?? error?.cause?.retryAfter;
   return seconds > 0 ? 1000 * Math.min(seconds, RETRY_AFTER_MAX_SECONDS) : 0;
@@ -81,21 +97,33 @@ export class Retries {
   #pause = 0;
   /** Whether the last pause was cut short for a routine error. */
   #wasPrompt = false;
-  /** @type {number | undefined} The time of the first failure since the last success. */
+  /**
+   * The time of the first failure since the last success.
+   *
+   * @type {number | undefined}
+   */
   #failingSince;
-  /** @type {number | undefined} The time of the first success since the last failure. */
+  /**
+   * The time of the first success since the last failure.
+   *
+   * @type {number | undefined}
+   */
   #workingSince = -Infinity;
   #hasReported = false;
   #hasWarned = false;
 
-  /** @param {import('./time.js').Time} time @param {RetryOptions} options @param {(isUp: boolean) => void} [onConnection] */
+  /**
+   * @param {import('./time.js').Time} time
+   * @param {RetryOptions} options
+   * @param {(isUp: boolean) => void} [onConnection]
+   */
   constructor(time, { onError, onRecover }, onConnection) {
     this.#onConnection = onConnection;
     this.#time = time;
     this.#handlers = { onError, onRecover };
   }
 
-  /** Notes that the server has answered. */
+  /** Records that the server has answered, and reports the recovery. */
   succeeded() {
     this.#onConnection?.(true);
     this.#workingSince ??= this.#time.now();
@@ -140,7 +168,12 @@ export class Retries {
     return { cancel, unref: () => timer.unref?.() };
   }
 
-  /** Like `after`, but resolves at once when the signal is aborted. @param {unknown} error @param {AbortSignal} signal */
+  /**
+   * Like `after`, but resolves at once when the signal is aborted.
+   *
+   * @param {unknown} error
+   * @param {AbortSignal} signal
+   */
   wait(error, signal) {
     if (signal.aborted) return Promise.resolve();
     return new Promise((resume) => {
@@ -161,7 +194,8 @@ export class Retries {
     const worked = this.#workingSince === undefined ? -1 : now - this.#workingSince;
     this.#workingSince = undefined;
     this.#failingSince ??= now;
-    // With a test's clock, the first retry needs no `advance`, and no later one more than a second.
+    // With a test's clock, the first retry is immediate, and later ones need an `advance` of at
+    // most a second.
     if (worked >= (time.isManual ? 0 : STEADY_MS)) {
       this.#pause = time.isManual ? 0 : FIRST_MS;
     } else {
@@ -173,7 +207,11 @@ export class Retries {
     return this.#pause * (0.5 + time.random() / 2);
   }
 
-  /** Tells the application of an error, if there is one. @param {any} error */
+  /**
+   * Reports an error to the application, unless it is missing or routine.
+   *
+   * @param {any} error
+   */
   report(error) {
     if (!error || isRoutine(error)) return;
     this.#onConnection?.(false);

@@ -1,8 +1,8 @@
-// The calls of one user of a client, with all its namespaces. Reads go out at once, and writes in the
-// order of write-queue.js:
+// Sends the calls of one user of a client, for all its namespaces. Reads are sent at once, and
+// writes in the order that write-queue.js determines:
 //
 //   call ──► place in the queue ──► wait for conflicting writes ──► encode ──► transport ──► outcome
-//                 └──► views             ▲                                         │ not sent
+//                 └──► listeners         ▲                                         │ not sent
 //                                        └─────────────────────────────────────────┘
 
 import { Backlog } from './backlog.js';
@@ -25,22 +25,25 @@ import { SOCKET, Write } from './write.js';
 
 /**
  * @typedef {object} Call
- * @property {import('./request.js').Method} [method] is set for a request as in request.js, …
- * @property {string} [path] … and this for one in etcd's JSON
+ * @property {import('./request.js').Method} [method] set for a request as in request.js
+ * @property {string} [path] set instead for a request in etcd's JSON
  * @property {any} request
  * @property {AbortSignal} [signal]
  * @property {boolean} [isRead] whether it may be repeated
  * @property {boolean} [coalesce]
  * @property {boolean} [isIncrement] the request is then an `Increment`
- *
- * @typedef {(write: Write, answer?: unknown) => void} WriteListener hears of a write at its call, and when it has left
+ * @typedef {(write: Write, answer?: unknown) => void} WriteListener
+ *   is called when a write is queued, and when it is settled
  */
 
-/** How long a call is tried again while nobody takes it. */
+/** How long a request is retried while no server accepts it. */
 const RETRY_TIMEOUT_MS = 5000;
 /** The calls that wait for other clients. */
 const WAITING_PATHS = ['/v3/lock/lock', '/v3/election/campaign'];
-/** The way out for a full directory of `open`, which has no operator. */
+/**
+ * The advice for a full directory of `open`. It spells out the steps, because such a directory has
+ * no operator who would know them.
+ */
 const FREE_SPACE =
   'the disk is full, or the quota is reached. If you free the disk, writes go on by themselves. ' +
   'open() keeps all history, unlike openStore(). To make room in it, delete keys, and run ' +
@@ -49,34 +52,61 @@ const FREE_SPACE =
   "await etcd.call('maintenance/alarm', { ...alarm, action: 'DEACTIVATE' })`";
 
 export class Session {
-  /** @type {EtcdError | undefined} Why it takes no more calls. */
+  /**
+   * Set once the session has ended. Later calls fail with this error.
+   *
+   * @type {EtcdError | undefined}
+   */
   endError;
-  /** @type {string | undefined} A store's cluster ID, as of the last read. */
+  /**
+   * A store's cluster ID, as of the last read.
+   *
+   * @type {string | undefined}
+   */
   clusterId;
-  /** The answers that the requests of its writes have got, refusals included. */
+  /**
+   * The number of answers to write requests, including refusals. `close` uses it to detect
+   * progress.
+   */
   writeAnswers = 0;
-  /** @type {EtcdError | undefined} Set once it only finishes its writes. */
+  /**
+   * Set once the session is closing. New calls fail with this error, while pending writes finish.
+   *
+   * @type {EtcdError | undefined}
+   */
   #closingError;
-  /** @type {Set<(error: unknown) => void>} Each ends a read, or a call that waits for other clients. */
+  /**
+   * The functions that reject the pending reads, and the calls that wait for other clients.
+   *
+   * @type {Set<(error: unknown) => void>}
+   */
   #interruptions = new Set();
   #time;
   /** @type {WriteQueue<Write>} */
   #queue = new WriteQueue();
   /** @type {Set<WriteListener>} */
   #listeners = new Set();
-  /** @type {{ isStore?: boolean, counts?: boolean }} Whether the server takes a `ttl`, and increments. */
+  /**
+   * What is known about the server: whether it handles a `ttl` itself, and increments.
+   *
+   * @type {{ isStore?: boolean, counts?: boolean }}
+   */
   #host = {};
   #backlog;
   #reach;
   /** The number of the last write without `coalesce`. */
   #lastUncoalesced = 0;
-  /** @type {string | undefined} The user of a guest, once its member has named it. */
+  /**
+   * For a guest, the user that its member has reported.
+   *
+   * @type {string | undefined}
+   */
   #author;
 
   /**
    * @param {import('./transport.js').Transport} way
    * @param {import('./time.js').Time} time
-   * @param {AbortSignal} [ended] is aborted when its user is no longer that of the client
+   * @param {AbortSignal} [ended] is aborted when the client switches to another user
    */
   constructor(way, time, ended, isInteractive = false) {
     this.way = way;
@@ -91,10 +121,10 @@ export class Session {
   }
 
   /**
-   * Resolves with the answer as the transport has given it.
+   * Sends a call, and resolves with the transport's answer, which is not decoded.
    *
    * @param {Call} call
-   * @param {boolean} [outlastsClosing] whether the call goes on until the session has ended
+   * @param {boolean} [outlastsClosing] whether the call is still allowed while the session closes
    * @returns {Promise<any>}
    */
   send(call, outlastsClosing = false) {
@@ -107,7 +137,7 @@ export class Session {
     if (!footprint.isWrite && method === 'txn')
       return this.#interruptible(this.#sendRequest({ ...call, isRead: true }));
     if (!footprint.isWrite) return this.#sendRequest(call);
-    // The caller of `call` may change its object while the write waits.
+    // Copy a request in JSON, because its caller may change the object while the write is queued.
     const own = method ? call : { ...call, request: JSON.parse(JSON.stringify(request)) };
     return this.#enqueue(own, footprint);
   }
@@ -117,20 +147,34 @@ export class Session {
     return this.#queue.pending.values();
   }
 
-  /** Tells a view of each pending write, until the returned function is called. @param {WriteListener} listener */
+  /**
+   * Calls `listener` for each pending write, and then whenever a write is queued or settled.
+   * Returns a function that unsubscribes.
+   *
+   * @param {WriteListener} listener
+   */
   observe(listener) {
     this.#listeners.add(listener);
     for (const write of [...this.#queue.pending]) listener(write);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Fails the reads, the waiting calls and all later calls. Writes go on. @param {EtcdError} error */
+  /**
+   * Fails pending reads, calls that wait for other clients, and all later calls. Pending writes
+   * continue.
+   *
+   * @param {EtcdError} error
+   */
   beginClosing(error) {
     this.#closingError = error;
     for (const interrupt of this.#interruptions) interrupt(error);
   }
 
-  /** Fails the writes that are not sent, and all later calls. @param {EtcdError} error */
+  /**
+   * Fails the writes that are not sent, and all later calls.
+   *
+   * @param {EtcdError} error
+   */
   end(error) {
     this.endError ??= error;
     for (const write of this.#queue.pending)
@@ -167,8 +211,9 @@ export class Session {
     signal?.throwIfAborted();
     this.#backlog?.checkCapacity();
     const { guest, order } = this.way.capabilities;
-    // A guest's leader may reorder the writes that are in flight together. So those that have to wait
-    // for an outage go one at a time. Later ones pass this backlog, unless they conflict with it.
+    // A guest's leader may reorder writes that are in flight together. So the writes that queue up
+    // during an outage are sent one at a time. Writes made after the outage may overtake this
+    // backlog, unless they conflict with it.
     const followsAll = order === 'serial' || Boolean(guest && this.#reach?.isInDoubt);
     const write = new Write(footprint, followsAll, call, this.#time.now());
     write.passesBacklog = Boolean(guest);
@@ -193,28 +238,43 @@ export class Session {
     );
     extendRequest(outcome);
     this.#emit(write);
-    // Views must have the new value before they lose the old one.
+    // Settle the replaced put only now, so that listeners get the new value before they lose the
+    // old one.
     if (replaced && this.#leave(replaced)) replaced.resolve(outcome);
     return outcome;
   }
 
-  /** The unsent put that this one replaces, if there is one. @param {Write} put */
+  /**
+   * Finds the unsent put that this coalescing put replaces, if any, and withdraws it from the
+   * transport.
+   *
+   * @param {Write} put
+   */
   #takeReplaced(put) {
     const last = this.#queue.predecessorOf(put);
     if (last?.call.coalesce !== true || last.author !== put.author) return undefined;
     const [older, newer] = [last.call.request, put.call.request];
-    // A put that keeps the value or the lease needs the put that sets it.
+    // A put with `ignore_value` or `ignore_lease` depends on the put before it, so the two cannot
+    // be merged.
     if (older.ignore_value || newer.ignore_value || (newer.ignore_lease && !older.ignore_lease))
       return undefined;
-    // On a socket, the newer put goes behind the writes of other keys. It must pass none that may count on
-    // it, and each key keeps one place, so that all keys of a drag get their turns.
+    // On a socket all writes are ordered, so replacing moves the key's put behind the writes of
+    // other keys. That is allowed only if all of these coalesce too, since others may depend on the
+    // order. And the key's earliest put is never moved, so that no key starves when several change
+    // continuously.
     const passesOthers = put.conflictsWithAll && last.number + 1 < put.number;
     if (passesOthers && (this.#lastUncoalesced > last.number || !this.#queue.predecessorOf(last)))
       return undefined;
     return !last.hasBegun || last.withdraw?.() ? last : undefined;
   }
 
-  /** Returns false if the write had left already. @param {Write} write @param {unknown} [answer] */
+  /**
+   * Removes a write from the queue, and notifies the listeners. Returns false if it was already
+   * removed.
+   *
+   * @param {Write} write
+   * @param {unknown} [answer]
+   */
   #leave(write, answer) {
     if (write.hasLeft) return false;
     this.#queue.leave(write);
@@ -222,7 +282,7 @@ export class Session {
     write.call.signal?.removeEventListener('abort', write.abort);
     write.wake?.();
     this.#emit(write, answer);
-    // The queue may refer to it for a while.
+    // Free the request, because the queue may keep a reference to the write for a while.
     write.call.request = write.withdraw = undefined;
     return true;
   }
@@ -233,12 +293,13 @@ export class Session {
       for (const listener of [...this.#listeners]) listener(write, answer);
   }
 
-  /** @param {any} error that of a write's last request; the earlier ones have changed no key */
+  /** @param {any} error the error of a write's last request; its earlier requests changed no key */
   #failure(error) {
     const { compactsItself, isStore } = this.way.capabilities;
     if (compactsItself === false && isKind(error, 'NoSpace'))
       return withOutcome(new EtcdError(error.code, `${error.message}: ${FREE_SPACE}`), true);
-    // etcd applies the write that exceeds its quota, and then reports that.
+    // etcd applies the write that exceeds its quota before it reports `NoSpace`. So that error
+    // proves nothing if the server may be etcd.
     const mayBeEtcd = this.way.url !== undefined && !isStore;
     const notApplied = hadNoEffect(error) && !(mayBeEtcd && isKind(error, 'NoSpace'));
     if (this.endError?.code !== Code.Unauthenticated || error?.code !== Code.Canceled)
@@ -246,7 +307,11 @@ export class Session {
     return notApplied ? withOutcome(this.endError, true) : unknownOutcome(this.endError.message);
   }
 
-  /** Makes the requests of a write. @param {Write} write */
+  /**
+   * Sends a write. One with a `ttl`, or an increment, may need several requests.
+   *
+   * @param {Write} write
+   */
   #sendWrite(write) {
     const { call, footprint } = write;
     if (!footprint.hasTtl && !call.isIncrement) return this.#sendRequest(call, write);
@@ -267,8 +332,9 @@ export class Session {
   }
 
   /**
-   * Sends one of the requests of a write. At a guest, the read of an increment and the grant for a `ttl`
-   * change no key; elsewhere they may be the whole write. That read is repeated, because it can time out.
+   * Sends one of the several requests of a write. On a guest, the read of an increment and the
+   * grant for a `ttl` change no key, so their errors have `notApplied`, and the read is retried if
+   * it times out. Other servers may run the whole write in that request.
    *
    * @param {Call} call
    * @param {Write} write
@@ -282,7 +348,12 @@ export class Session {
     });
   }
 
-  /** The lane in which a write would go now. One of several steps has none. @param {Write} write */
+  /**
+   * The lane in which a write would be sent now (see write-queue.js). A write that needs several
+   * requests has none.
+   *
+   * @param {Write} write
+   */
   #laneOf({ call, footprint, kind }) {
     const { order, isStore, putLane } = this.way.capabilities;
     if (order === 'serial') return SOCKET;
@@ -294,7 +365,12 @@ export class Session {
     return order === 'puts' && call.method === 'put' ? putLane : undefined;
   }
 
-  /** Sends one request, and repeats it while that is safe. @param {Call} call @param {Write} [write] */
+  /**
+   * Sends one request, and repeats it while that is safe.
+   *
+   * @param {Call} call
+   * @param {Write} [write]
+   */
   async #sendRequest(call, write) {
     const time = this.#time;
     const { way } = this;
@@ -326,7 +402,8 @@ export class Session {
           (persists && write.lane !== SOCKET && isTransientRefusal(error));
         if (write && !isUnsent && hadNoEffect(error)) this.writeAnswers += 1;
         if (!isUnsent && !(call.isRead && error?.code === Code.Unavailable)) throw error;
-        // A socket hands its calls to HTTP in this way.
+        // A socket that falls back to HTTP fails its calls with a routine error. Restart their
+        // timeout.
         if (isUnsent && isRoutine(error)) deadline = time.now() + RETRY_TIMEOUT_MS;
         if (!persists && time.now() + demandedMs(error) >= deadline) throw error;
         const sharedMs = (persists && this.#reach?.pauseMs) || 0;
@@ -337,13 +414,19 @@ export class Session {
     }
   }
 
-  /** Notes that a write sends a request now, or returns one for which it has to wait. @param {Write} write */
+  /**
+   * Returns an earlier write that this one has to wait for. If there is none, it marks this write
+   * as being sent.
+   *
+   * @param {Write} write
+   */
   #takeTurn(write) {
     if (write.hasLeft) throw new EtcdError(Code.Canceled, 'kvorum: this write has ended');
     const lane = this.#laneOf(write);
     const earlier = this.#queue.blockerOf(write, lane);
     if (earlier) return earlier;
-    // A write that has begun outside of a lane may have further steps.
+    // Only the first request sets the lane. A write that began outside a lane may need further
+    // requests, so later writes must wait for its end.
     if (!write.hasBegun) write.lane = lane;
     write.hasBegun = true;
     write.recordStep(this.#time);
@@ -351,7 +434,12 @@ export class Session {
     return undefined;
   }
 
-  /** @param {string} path @param {any} message @param {AbortSignal} [signal] @param {Write} [write] */
+  /**
+   * @param {string} path
+   * @param {any} message
+   * @param {AbortSignal} [signal]
+   * @param {Write} [write]
+   */
   #attempt(path, message, signal, write) {
     /** @param {AbortSignal} [ended] */
     const send = (ended) => this.way.call(path, message, ended, undefined, write);

@@ -1,10 +1,10 @@
-// Combines abort signals. `AbortSignal.any` would do, but Node keeps an entry on each source for as long
-// as that lives, so a client's own signal would grow with every call.
+// Combines abort signals. `AbortSignal.any` would leak: Node keeps an entry on each source for as
+// long as the source lives, so a client's own signal would grow with every call.
 
 /** @typedef {(AbortSignal | undefined)[]} Sources */
 
 /**
- * Node warns of many listeners, so each source has one for all its dependents.
+ * The dependents of each source. They share one listener, because Node warns if a signal has many.
  *
  * @type {WeakMap<AbortSignal, { aborts: Set<() => void>, listener: () => void }>}
  */
@@ -24,10 +24,11 @@ function addDependent(source, abort) {
 }
 
 /**
- * The listener goes with the last dependent: a runtime keeps a signal of `AbortSignal.timeout` or
- * `AbortSignal.any` in memory while it has a listener.
+ * Removes a dependent, and with the last one the listener. That matters because a runtime keeps a
+ * signal of `AbortSignal.timeout` or `AbortSignal.any` in memory while it has a listener.
  *
- * @param {AbortSignal} source @param {() => void} abort
+ * @param {AbortSignal} source
+ * @param {() => void} abort
  */
 function removeDependent(source, abort) {
   const known = dependents.get(source);
@@ -55,7 +56,12 @@ export function linkSignals(given) {
   return { signal: controller.signal, unlink };
 }
 
-/** Like `linkSignals`, where a source is certain to be aborted when the work ends. @param {Sources} sources */
+/**
+ * Like `linkSignals`, but without `unlink`. Use it only if one of the sources is certain to be
+ * aborted when the work ends.
+ *
+ * @param {Sources} sources
+ */
 export const anySignal = (sources) => linkSignals(sources).signal;
 
 /**

@@ -1,4 +1,4 @@
-// Notices a server that has stalled. One that is frozen, or cut off from the majority, keeps its
+// Detects a server that has stalled. One that is frozen, or cut off from the majority, keeps its
 // connections open, so its watches look like those of keys that nobody writes.
 //
 //   something waits ──► pause ──► probe its server ──► no answer ──► probe the others too
@@ -11,15 +11,17 @@ import { REAL_TIME } from './time.js';
 /** @typedef {{ server: string, key?: string, token?: string, abort(error: Error): void }} Waiter */
 /** @typedef {(server: string, waiter: Waiter, signal: AbortSignal) => Promise<boolean>} Probe */
 
-// Together less than the time for which a client repeats a read.
+// The pause between probes, and the time for an answer. Their sum must be less than the time for
+// which a client retries a read, so that the read can still move to another server.
 const PAUSE_MS = 2000;
 const ANSWER_MS = 1500;
-/** The time for the answer to a pulse's probe, and for which that answer counts. */
+/** The timeout for the probe of a `Pulse`, and how long its result is cached. */
 const HEALTH_MS = 10_000;
 const REPEATABLE = ['/v3/watch', '/v3/kv/range', '/v3/lease/keepalive'];
 
 /**
- * Whether the client repeats such a request by itself, so that it may be ended at a stalled server.
+ * Whether the client retries such a request by itself, so that it is safe to abort at a stalled
+ * server.
  *
  * @param {string} path
  */
@@ -32,7 +34,10 @@ export const stalled = (server) =>
     `${server} is frozen or has no leader: try again, to ask another member`,
   );
 
-/** The probes for the pulses of a client's streams, which share one for each server and beat. */
+/**
+ * Probes servers for the pulses of a client's streams. Streams to the same server share one probe
+ * per beat.
+ */
 export class Health {
   #probe;
   /** @type {Map<string, { at: number, serves: Promise<boolean> }>} */
@@ -50,7 +55,12 @@ export class Health {
     return this.#failed.has(server);
   }
 
-  /** Resolves with whether a server answers reads. @param {string} server @param {Waiter} waiter */
+  /**
+   * Resolves with whether a server answers reads.
+   *
+   * @param {string} server
+   * @param {Waiter} waiter
+   */
   check(server, waiter) {
     const latest = this.#latest.get(server);
     if (latest && REAL_TIME.now() - latest.at < HEALTH_MS) return latest.serves;
@@ -70,9 +80,17 @@ export class Watchdog {
   #prefer;
   /** @type {Set<Waiter>} */
   #waiters = new Set();
-  /** @type {Set<Waiter>} Those among them whose caller has given up. */
+  /**
+   * The waiters whose caller has given up.
+   *
+   * @type {Set<Waiter>}
+   */
   #abandoned = new Set();
-  /** @type {AbortController | undefined} Set while anything waits. */
+  /**
+   * Set while anything waits.
+   *
+   * @type {AbortController | undefined}
+   */
   #running;
 
   /**
@@ -87,8 +105,9 @@ export class Watchdog {
   }
 
   /**
-   * Guards a request until the function that this returns is called. If the caller has given up, its
-   * server is still probed once, because calls with short deadlines would otherwise never leave it.
+   * Monitors a request until the returned function is called. If the caller has given up, the
+   * server is still probed once. Otherwise a client whose calls have short deadlines would never
+   * switch from a stalled server.
    *
    * @param {Waiter} waiter
    */
@@ -131,11 +150,12 @@ export class Watchdog {
    */
   async #check(server, signal) {
     const waiters = () => [...this.#waiters].filter((one) => one.server === server);
-    // A user may read the keys that they watch, and perhaps no others.
+    // Probe with a watched key if there is one, because the user may not be allowed to read any
+    // other.
     const waiter = waiters().findLast(({ key }) => key) ?? waiters().at(-1);
     if (!waiter) return;
     const serving = await this.#firstToServe(waiter, signal);
-    // If none serves, there is no better place to wait.
+    // If no server answers, switching would not help.
     if (!serving || serving === server || signal.aborted) return;
     this.#prefer(serving);
     for (const { abort } of waiters()) abort(stalled(server));

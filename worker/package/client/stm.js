@@ -21,13 +21,20 @@ import { exactValue } from './values.js';
 class Attempt {
   #etcd;
   #signal;
-  /** @type {Promise<number> | undefined} The revision of all reads, set by the first read. */
+  /**
+   * The revision of all reads, set by the first read.
+   *
+   * @type {Promise<number> | undefined}
+   */
   #revision;
   /** @type {Map<string, { key: string, kv: Promise<KeyValue | undefined> }>} */
   #read = new Map();
   /** @type {Map<string, { operation: Operation, value?: import('../index.js').Data }>} */
   #written = new Map();
-  /** Whether the revision of the first read was compacted, or has a key that has expired. */
+  /**
+   * Whether this attempt must be repeated, because its revision was compacted, or it has read a key
+   * that has expired.
+   */
   isOutdated = false;
 
   /**
@@ -115,7 +122,8 @@ class Attempt {
   }
 
   /**
-   * A store expires keys in the background, so a past revision may have a key that was overdue then.
+   * Throws if a key with a lease no longer exists. A store expires keys in the background, so a
+   * read at a past revision may return a key that was already overdue then.
    *
    * @param {string} key
    * @param {KeyValue} kv
@@ -154,7 +162,8 @@ export async function stm(etcd, work, { signal }, time, checkAuthor) {
     } catch (error) {
       if (!attempt.isOutdated) throw error;
     }
-    // A conflict shows that another client has made progress, so no test has to advance its clock.
+    // With a test's clock, retry without a pause, so that the test need not advance it. That cannot
+    // loop for ever, because each conflict means that another client has made progress.
     await sleep(time.isManual ? 0 : pause.next(), time);
     signal?.throwIfAborted();
   }

@@ -1,4 +1,5 @@
-// Takes a value. A deletion returns what it has deleted, so at most one caller gets that.
+// `take`: reads and deletes a key atomically. A deletion returns the value that it removed, so at
+// most one caller gets it.
 
 import { exactValue } from './values.js';
 

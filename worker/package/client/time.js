@@ -1,5 +1,5 @@
-// Time for clients and for the members on their thread. A test's fake timers do not stop it: the
-// platform's functions are taken when this module is loaded.
+// Clocks and timers for clients, and for the members on their thread. A test's fake timers do not
+// affect them, because the platform's functions are captured when this module is loaded.
 
 /**
  * @typedef {object} Timers
@@ -9,9 +9,9 @@
  */
 
 /**
- * The time and the randomness of a client. If `isManual`, time passes only when a test advances it.
- * `setPause` starts the timer before a retry. `end` runs these now, so that the retries notice at once
- * that the client is closed.
+ * The clock and the randomness of a client. If `isManual` is set, time passes only when a test
+ * advances it. `setPause` starts the timer before a retry. `end` fires all such timers, so that the
+ * retries notice at once that the client is closed.
  *
  * @typedef {Timers & { setPause: Timers['setTimeout'], random(): number, isManual: boolean, end(): void }} Time
  */
@@ -45,8 +45,9 @@ export function useTimers(timers) {
 }
 
 /**
- * Delays are rounded up. Platforms drop the fraction, and Cloudflare's clock then stands at the timer's
- * time. So a timer that is set again for the rest would repeat at 0 ms, and stop the clock for good.
+ * The real clock. It rounds delays up, because platforms drop the fraction, and Cloudflare's clock
+ * advances only to the timer's time. A timer that is set again for the remaining fraction would
+ * then repeat at 0 ms, and stop the clock for good.
  *
  * @type {Time}
  */

@@ -4,7 +4,7 @@
  */
 export interface Transport {
   readonly url?: string;
-  /** They may change between two calls, so nobody keeps them. */
+  /** The capabilities may change between two calls, so callers must not cache them. */
   readonly capabilities: Capabilities;
   call(path: string, request: object, signal?: AbortSignal, token?: string, write?: OwnWrite): Promise<any>;
   stream(path: string, request: object, listener: StreamListener, token?: string): Stream;
@@ -12,14 +12,17 @@ export interface Transport {
   close(): Promise<void>;
 }
 
-/** What a client may count on. A missing field promises nothing. */
+/** What a transport supports. A missing field means that the client cannot rely on that feature. */
 export interface Capabilities {
   /**
    * Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. With
    * `'offers'`, it gets the read of a range in both forms, and answers in either.
    */
   readonly takesProtobuf?: boolean | 'offers';
-  /** Set if its member is a guest, which ends each call in time by itself. With `hasCopy`, it serves reads while offline. */
+  /**
+   * Set if the member is a guest, which applies its own timeout to each call. With `hasCopy`, it
+   * serves reads while offline.
+   */
   readonly guest?: { isInteractive: boolean; hasCopy: boolean };
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
@@ -41,9 +44,9 @@ export type Order =
   | 'puts'
   /** All calls reach one member in their order. */
   | 'calls'
-  /** They also do, and writes of different kinds wait for each other there. */
+  /** As with `'calls'`, and writes of different kinds wait for each other at the member. */
   | 'lanes'
-  /** They also run one after the other, as on a store's socket. */
+  /** All calls run one after the other, as on a store's socket. */
   | 'serial';
 
 export interface Stream {
@@ -58,17 +61,19 @@ export interface OwnWrite {
   readonly kind?: string;
   /** The user of a guest when the write was called. It is never sent as another one. */
   readonly author?: string;
-  /** A transport may set this. It fails the call if it was never sent, and returns whether it has. */
+  /** Set by a transport that supports it: fails the call if it is unsent, and then returns true. */
   withdraw?: () => boolean;
 }
 
-/** A call in protobuf with its path in gRPC, or in JSON with that of the gateway. */
+/** A call in protobuf with its path in gRPC, or in JSON with its path in the gateway. */
 export interface Encoded {
   path: string;
   message: object;
 }
 
 export interface StreamListener {
+  /** Is called for each message. */
   hear(response: any): void;
+  /** Is called when the stream has failed. */
   lost(error: Error): void;
 }

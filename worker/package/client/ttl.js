@@ -2,10 +2,12 @@
 //
 //   grant ──► put with the lease ──► refused, or its branch was not taken ──► revoke
 //
-// The first grant carries the whole request. A store then takes all these steps itself, so that the write
-// is one request, and keeps its place among the caller's others. All other hosts ignore that field.
+// The first grant carries the whole write in an extra field. A store then runs all these steps
+// itself, so that the write is a single request, and stays in order with the caller's other writes.
+// All other servers ignore that field.
 //
-// A store at its cap refuses the grant. It is repeated as a replacement if the keys have leases already.
+// A store that has reached its limit of leases refuses the grant. If the keys already have leases,
+// the client repeats the grant with `REPLACES`, which the store still accepts.
 
 import { isKind } from './error-kinds.js';
 import { shown } from './options.js';
@@ -18,11 +20,14 @@ import { hadNoEffect } from './outcome.js';
  * @typedef {{ request_put?: Request, request_txn?: Request }} Operation
  */
 
-/** The field of a grant by which a store ends the lease with its last key. All others ignore it. */
+/**
+ * A field of a grant that makes a store revoke the lease once its last key is gone. Other servers
+ * ignore it.
+ */
 export const ENDS_WITH_KEYS = 'kvorum_ends_with_keys';
-/** The field of such a grant which says that its keys give up other leases. */
+/** A field of such a grant which declares that the new lease replaces other leases of its keys. */
 export const REPLACES = 'kvorum_replaces';
-/** The field of a grant that has the write, and that of a store's answer which has its response. */
+/** The field that holds the write in a grant, and the write's response in a store's answer. */
 export const WRITE = 'kvorum_write';
 
 /**
@@ -44,18 +49,20 @@ export function ttlField({ ttl, lease, ignoreLease }) {
 }
 
 /**
- * Grants a lease for each distinct `ttl` in the request, puts it in its place, and calls `send`.
+ * Grants a lease for each distinct `ttl` in the request, replaces each `ttl` by its lease, and
+ * calls `send`. Afterwards it revokes the leases that were not used.
  *
  * @param {Pick<import('../index.js').Client, 'call'>} etcd
  * @param {Request} request
  * @param {() => Promise<any>} send
  * @param {{ signal?: AbortSignal, isPipelined?: () => boolean }} options
- * @param {{ isStore?: boolean }} [host] what a client knows of its host; without it, no write is offered
+ * @param {{ isStore?: boolean }} [host] what the client knows of its server; without it, the grant
+ *   does not carry the write
  */
 export async function withLeases(etcd, request, send, { signal, isPipelined }, host) {
   /** @type {Map<number, string>} */
   const leases = new Map();
-  // A lease that cannot be revoked has no keys, and expires by itself.
+  // Ignore errors: a lease that could not be revoked has no keys, and expires by itself.
   const revoke = (/** @type {string[]} */ ids) =>
     Promise.allSettled(ids.map((ID) => etcd.call('lease/revoke', { ID }, { signal })));
   let isSent = false;
@@ -66,7 +73,8 @@ export async function withLeases(etcd, request, send, { signal, isPipelined }, h
       if (!leases.has(ttl)) {
         const sharing = putsOf(request).filter((other) => other.ttl === ttl);
         const offers = host && host.isStore !== false && leases.size === 0;
-        // A store that takes the write has tried the replacement, and a second try would lose its place.
+        // A store that runs the whole write has already tried `REPLACES`. A second attempt from
+        // here would put the write out of order.
         const replaced = () => (offers && (host.isStore || isPipelined?.()) ? [] : sharing);
         const granted = await grant(etcd, ttl, replaced, signal, offers ? request : undefined);
         if (offers) host.isStore = WRITE in granted;
@@ -92,9 +100,9 @@ export async function withLeases(etcd, request, send, { signal, isPipelined }, h
 /**
  * @param {Pick<import('../index.js').Client, 'call'>} etcd
  * @param {number} ttl
- * @param {() => Request[]} sharing the puts whose keys may give up other leases for this one
+ * @param {() => Request[]} sharing the puts for which this lease may replace another
  * @param {AbortSignal} [signal]
- * @param {Request} [write] what a store is to do instead
+ * @param {Request} [write] the whole write, which a store runs instead of the grant
  */
 async function grant(etcd, ttl, sharing, signal, write) {
   const request = { TTL: ttl, [ENDS_WITH_KEYS]: true };
@@ -108,7 +116,7 @@ async function grant(etcd, ttl, sharing, signal, write) {
       result: 'NOT_EQUAL',
       lease: '0',
     }));
-    // A user who may not read the keys gets the first refusal.
+    // If the user may not read the keys, report the grant's original error.
     const leased = await etcd.call('kv/txn', { compare }, { signal }).catch(() => undefined);
     signal?.throwIfAborted();
     if (!leased?.succeeded) throw error;

@@ -1,5 +1,5 @@
-// The users of a client of a server. Each has a session with a transport of its own, which ends with
-// that user, so nothing that one has begun can be sent as the next.
+// The users of a client of a server. Each user has a session with its own transport, which is
+// closed when the user changes. So no call of one user can be sent as the next.
 
 import { USER_OPTIONS, accessTo } from './access.js';
 import { taking } from './arguments.js';
@@ -15,7 +15,10 @@ import { REAL_TIME } from './time.js';
 
 /** @typedef {import('./transport.js').Transport} Transport */
 
-/** The property of a client that has its `Users`. It is the same for `import` and `require`. */
+/**
+ * The property of a client that holds its `Users`. The symbol is global, so that the modules for
+ * `import` and `require` share it.
+ */
 export const USERS = Symbol.for('kvorum.users');
 const NOBODY = { token: undefined, user: undefined, password: undefined, headers: undefined };
 
@@ -32,7 +35,10 @@ const changed = (how) =>
     kind: 'UserChanged',
   });
 
-/** The transport for watches, which go on as the next user. */
+/**
+ * Owns the session of the current user. It is also the transport for watches, which continue as the
+ * next user.
+ */
 export class Users {
   #access;
   #accessOf;
@@ -42,7 +48,11 @@ export class Users {
   #listeners = new Set();
   #isClosed = false;
 
-  /** @param {string | string[]} urls @param {any} options @param {import('./access.js').Secured} [secured] */
+  /**
+   * @param {string | string[]} urls
+   * @param {any} options
+   * @param {import('./access.js').Secured} [secured]
+   */
   constructor(urls, options, secured) {
     this.#access = accessTo(urls, options, secured);
     const [{ servers }, others] = [this.#access, { ...options, ...NOBODY }];
@@ -65,14 +75,18 @@ export class Users {
     try {
       this.#access = this.#accessOf(checkOptions('setUser', user, USER_OPTIONS));
     } catch (error) {
-      // The client must not go on as the last user.
+      // Log out, because the client must not continue as the previous user.
       this.set(null);
       throw error;
     }
     return this.#change(changed(''));
   }
 
-  /** Calls a listener after each change or login, until the returned function is called. @param {() => void} listener */
+  /**
+   * Calls a listener after each change or login, until the returned function is called.
+   *
+   * @param {() => void} listener
+   */
   onChange(listener) {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -106,7 +120,10 @@ export class Users {
     return this.session.way.close();
   }
 
-  /** @param {string} [token] what the token function has just returned @returns {Session} */
+  /**
+   * @param {string} [token] what the token function has just returned
+   * @returns {Session}
+   */
   #begin(token) {
     const { servers, means, login, tokenSource, maySocket, wantsSocket, isInteractive } =
       this.#access;

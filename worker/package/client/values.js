@@ -63,8 +63,8 @@ export function typed(kv, as) {
 }
 
 /**
- * Converts the bytes of a value as the options ask, for a call that must lose none of them. Its error
- * has the bytes.
+ * Converts the bytes of a value as the options specify, and throws if that would lose data. The
+ * error has the original bytes, so that the caller can still recover them.
  *
  * @param {import('../index.js').Data} key
  * @param {Uint8Array} bytes

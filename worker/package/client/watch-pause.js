@@ -3,10 +3,13 @@
 
 import { REAL_TIME } from './time.js';
 
-/** The member is told at most this often that the reader still takes events. */
+/**
+ * The least interval at which a pause is renewed. A renewal shows the member that the reader is
+ * still consuming events.
+ */
 const RENEWAL_MS = 1000;
 
-/** What the error of a compacted watch adds if it has been paused. */
+/** The advice that is added to the error of a compacted watch if the watch was paused. */
 export const TOO_FAR_BEHIND =
   'the store keeps history for a busy watcher only while it has room, for 64 MiB of writes, and ' +
   'until no event is taken for five minutes. Read the keys again and watch from that revision, or ' +
@@ -14,7 +17,11 @@ export const TOO_FAR_BEHIND =
 
 export class WatchPause {
   #stream;
-  /** @type {number | undefined} When the member was last told to pause; unset while the stream runs. */
+  /**
+   * When the pause was last sent to the member. Undefined while the stream is not paused.
+   *
+   * @type {number | undefined}
+   */
   #renewedAt;
 
   /** @param {import('./transport.js').Stream} stream */
@@ -22,7 +29,7 @@ export class WatchPause {
     this.#stream = stream;
   }
 
-  /** Returns false if the transport cannot pause. */
+  /** Pauses the stream. Returns false if the transport cannot pause. */
   begin() {
     return this.#renewedAt !== undefined || this.#renew();
   }

@@ -1,10 +1,13 @@
-// Writes and reads protobuf in place, without an object for each field. protobuf.js is for messages
-// that come from strangers, and need no such speed.
+// Fast protobuf encoding and decoding, without an object for each field. It trusts its input. For
+// untrusted messages, which need no such speed, use protobuf.js.
 
 import { toBytes, toText } from './bytes.js';
 
 const [VARINT, FIXED_64, LENGTH_DELIMITED] = [0, 1, 2];
-/** The size of a buffer that messages share: to allocate one for each takes longer than to encode it. */
+/**
+ * The size of the buffer that messages share. Allocating one for each message would take longer
+ * than encoding it.
+ */
 const POOL_BYTES = 16 * 1024;
 /** The longest tag with the longest varint. */
 const HEAD_BYTES = 12;
@@ -12,7 +15,7 @@ const HEAD_BYTES = 12;
 const UTF8_FACTOR = 3;
 /** Up to this length, a loop copies ASCII faster than the platform's encoder. */
 const SHORT_TEXT = 32;
-/** Room for the fields after a large value, so that they do not move it again. */
+/** Extra space after a large value, so that the fields after it do not cause another copy. */
 const SPARE_BYTES = 256;
 
 const encoder = new TextEncoder();
@@ -27,13 +30,19 @@ export class Writer {
   #base = poolOffset;
   #end = poolOffset;
 
-  /** @param {number} field @param {number} value a safe integer, not negative */
+  /**
+   * @param {number} field
+   * @param {number} value a safe integer, not negative
+   */
   integer(field, value) {
     this.#tag(field, VARINT);
     this.#end = this.#varint(this.#end, value);
   }
 
-  /** @param {number} field @param {bigint} value not negative */
+  /**
+   * @param {number} field
+   * @param {bigint} value not negative
+   */
   bigint(field, value) {
     this.#tag(field, VARINT);
     let rest = value;
@@ -63,14 +72,22 @@ export class Writer {
     this.close(start);
   }
 
-  /** Begins a field with a length, and returns the argument for `close`. @param {number} field */
+  /**
+   * Begins a field with a length, and returns the argument for `close`.
+   *
+   * @param {number} field
+   */
   open(field) {
     this.#tag(field, LENGTH_DELIMITED);
     this.#end += 1;
     return this.#end - this.#base;
   }
 
-  /** Ends such a field. Its contents move if the length needs more than a byte. @param {number} start */
+  /**
+   * Ends a field that `open` began. Its contents are moved if its length needs more than one byte.
+   *
+   * @param {number} start
+   */
   close(start) {
     const length = this.#end - this.#base - start;
     const more = length < 0x80 ? 0 : Math.floor((31 - Math.clz32(length)) / 7);
@@ -108,7 +125,12 @@ export class Writer {
     this.#end = this.#varint(this.#end, field * 8 + type);
   }
 
-  /** Returns the offset after the varint. @param {number} offset @param {number} value */
+  /**
+   * Returns the offset after the varint.
+   *
+   * @param {number} offset
+   * @param {number} value
+   */
   #varint(offset, value) {
     let at = offset;
     let rest = value;
@@ -139,7 +161,11 @@ export class Reader {
     this.#message = message;
   }
 
-  /** The number of the next field, or 0 at `end`. @param {number} end */
+  /**
+   * The number of the next field, or 0 at `end`.
+   *
+   * @param {number} end
+   */
   next(end) {
     if (this.#offset >= end) return 0;
     const tag = this.integer();
@@ -198,7 +224,7 @@ export class Reader {
     else this.#offset += this.#type === FIXED_64 ? 8 : 4;
   }
 
-  /** Passes a value with a length, and returns its start. */
+  /** Skips a length-delimited value, and returns its start offset. */
   #pass() {
     const end = this.enter();
     const start = this.#offset;

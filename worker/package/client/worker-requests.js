@@ -8,15 +8,24 @@ export const IS_WORKER = globalThis.navigator?.userAgent === 'Cloudflare-Workers
 /** @type {Platform | undefined} */
 let platform;
 
-/** Provides the platform's module. Entries that also load in other runtimes cannot import it. @param {Platform} module */
+/**
+ * Registers the module `cloudflare:workers`. It is passed in, because entry points that also load
+ * in other runtimes cannot import it.
+ *
+ * @param {Platform} module
+ */
 export function usePlatform(module) {
   platform = module;
 }
 
-/** Keeps the current request of a Worker alive until this work has ended. @param {Promise<unknown>} work */
+/**
+ * Keeps the current request of a Worker alive until this work has ended.
+ *
+ * @param {Promise<unknown>} work
+ */
 export function extendRequest(work) {
   if (!IS_WORKER) return;
-  // The flag `nodejs_compat` provides this way to the module.
+  // With the flag `nodejs_compat`, the module is also available without an import.
   platform ??= Object(globalThis).process?.getBuiltinModule?.('cloudflare:workers') ?? {};
   platform?.waitUntil?.(work.catch(() => {}));
 }

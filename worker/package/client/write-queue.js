@@ -1,9 +1,10 @@
 // The order of a client's writes. A write is sent once each earlier one that conflicts with it has
 // ended, or is ahead of it in the same *lane*: a path on which requests do not overtake each other.
 //
-// Each key has a chain of the writes that change it, and the set of those that only compare it. A write
-// looks only at its predecessor in a chain, which has itself waited for all before it. Ranges have no
-// chains: while a write with a range is pending, range-index.js gives each write its predecessors.
+// Each key has a chain of the writes that change it, and the set of those that only compare it. A
+// write looks only at its predecessor in a chain, which has itself waited for all before it. Ranges
+// have no chains: while a write with a range is pending, range-index.js finds the predecessors of
+// each write.
 
 import { overlap } from './keys.js';
 import { RangeIndex } from './range-index.js';
@@ -15,21 +16,36 @@ import { RangeIndex } from './range-index.js';
  * @typedef {{ slot: Slot, changes: boolean } & Link} Claim
  */
 
-/** The index is rebuilt when it has so many ended writes more than pending ones. */
+/** The index is rebuilt once its ended writes outnumber the pending ones by this many. */
 const STALE_WRITES = 64;
 
 export class QueueEntry {
   number = 0;
-  /** @type {string | undefined} Set while the write is under way in a lane. */
+  /**
+   * The lane in which the write is in flight, if any.
+   *
+   * @type {string | undefined}
+   */
   lane;
   hasLeft = false;
-  /** Whether it waits for a write with `conflictsWithAll` only if their keys conflict. */
+  /**
+   * Whether this write may overtake a write with `conflictsWithAll`, provided that their keys do
+   * not conflict.
+   */
   passesBacklog = false;
   /** @type {Claim[]} */
   claims = [];
-  /** @type {Set<QueueEntry> | undefined} Its predecessors in the index of ranges. */
+  /**
+   * The write's predecessors in the index of ranges.
+   *
+   * @type {Set<QueueEntry> | undefined}
+   */
   follows;
-  /** @type {Set<() => void> | undefined} Who waits for this write to be sent, or to end. */
+  /**
+   * The callbacks of the writes that wait for this one to be sent, or to end.
+   *
+   * @type {Set<() => void> | undefined}
+   */
   waiters;
 
   /** @param {Access[]} accesses @param {boolean} conflictsWithAll */
@@ -45,13 +61,26 @@ export class QueueEntry {
 
 /** @template {QueueEntry} Write */
 export class WriteQueue {
-  /** @type {Set<Write>} In the order of their calls. */
+  /**
+   * The pending writes, in the order of their calls.
+   *
+   * @type {Set<Write>}
+   */
   pending = new Set();
-  /** @type {Set<Write>} Those with a range. */
+  /**
+   * The pending writes that have a key range.
+   *
+   * @type {Set<Write>}
+   */
   #ranged = new Set();
   /** @type {Map<string, Slot>} */
   #slots = new Map();
-  /** @type {Slot} Stands for all keys: the writes that do not change it compare it. */
+  /**
+   * A slot that stands for all keys. A write with `conflictsWithAll` changes it, and every other
+   * write compares it, so that the two kinds conflict.
+   *
+   * @type {Slot}
+   */
   #all = { key: '', claims: Infinity };
   /** @type {RangeIndex<QueueEntry> | undefined} */
   #index;
@@ -90,7 +119,7 @@ export class WriteQueue {
   }
 
   /**
-   * A write for which this one has to wait, if it is to go in this lane.
+   * Returns an earlier write that this one has to wait for before it can be sent in `lane`.
    *
    * @param {Write} write
    * @param {string | undefined} lane
@@ -98,7 +127,7 @@ export class WriteQueue {
   blockerOf(write, lane) {
     if (this.pending.size === 1) return undefined;
     const blocks = (/** @type {QueueEntry} */ other) => !lane || other.lane !== lane;
-    // The first claim is that on all keys.
+    // The first claim of each write is the one on `#all`.
     const claims = write.conflictsWithAll
       ? write.claims.slice(0, 1)
       : write.claims.slice(Number(write.passesBacklog));
@@ -111,7 +140,11 @@ export class WriteQueue {
       : /** @type {Write | undefined} */ (lastByRange(write, blocks));
   }
 
-  /** The last write before this put that changes or compares its key. @param {Write} put */
+  /**
+   * The last write before this put that changes or compares its key.
+   *
+   * @param {Write} put
+   */
   predecessorOf(put) {
     const [, { previous, slot }] = put.claims;
     const candidates = [
@@ -144,10 +177,14 @@ function lastByRange(entry, counts) {
   return last;
 }
 
-/** Replaces the predecessors that have ended by their own, and returns all. @param {QueueEntry} entry */
+/**
+ * Replaces each predecessor that has ended by its own predecessors, and returns the resulting set.
+ *
+ * @param {QueueEntry} entry
+ */
 function skipEnded({ follows }) {
   if (!follows) return [];
-  // The loop also visits what it adds.
+  // Iterating over a set also visits the entries that the loop adds.
   for (const other of follows)
     if (other.hasLeft) other.follows?.forEach((next) => follows.add(next));
   for (const other of follows) if (other.hasLeft) follows.delete(other);
@@ -170,14 +207,23 @@ function lastInSlot(own, counts) {
   return own.changes ? lastBefore(own.entry, own.slot.comparers, counts) : undefined;
 }
 
-/** The first link from this one back whose write has not left. @param {Link | undefined} link */
+/**
+ * Follows a chain backwards from `link`, and returns the first link whose write is still pending.
+ *
+ * @param {Link | undefined} link
+ */
 function pendingFrom(link) {
   let found = link;
   while (found?.entry.hasLeft) found = found.previous;
   return found;
 }
 
-/** @template {QueueEntry} P @param {QueueEntry} entry @param {Set<P> | undefined} others @param {(other: P) => boolean} counts */
+/**
+ * @template {QueueEntry} P
+ * @param {QueueEntry} entry
+ * @param {Set<P> | undefined} others
+ * @param {(other: P) => boolean} counts
+ */
 function lastBefore({ number }, others, counts) {
   let last;
   for (const other of others ?? []) {

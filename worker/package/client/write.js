@@ -1,45 +1,77 @@
-// One write of a client, from its call to its outcome. It keeps its place through all its requests.
+// One write of a client, from its call to its outcome. It keeps its position in the queue through
+// all of its requests.
 
 import { DEADLINE_MS } from './protocol.js';
 import { unknownOutcome } from './outcome.js';
 import { REAL_TIME } from './time.js';
 import { QueueEntry } from './write-queue.js';
 
-/** The lane of a store's socket, which ends its own calls when they stall. */
+/**
+ * The lane of a store's socket. Writes in it need no timeout here, because the socket has its own.
+ */
 export const SOCKET = 'socket';
-/** The time without an answer after which a write fails if another one waits for it, … */
+/** A write fails after this long without an answer, if another write is waiting for it. */
 const STALLED_MS = 10_000;
-/** … beside the time that its bytes take on a slow line. */
+/**
+ * The throughput of a slow connection. A write's timeout is extended by its transfer time at this
+ * rate.
+ */
 const SLOW_BYTES_PER_MS = 10;
 const CHECK_MS = STALLED_MS / 2;
-/** The time for an overdue answer, which a frozen tab may not have read yet. */
+/**
+ * The least wait before a write is failed. A tab that was frozen may have received the answer, but
+ * not read it yet.
+ */
 const GRACE_MS = 200;
 
 export class Write extends QueueEntry {
-  /** Counts the signs that the write is not stalled. */
+  /**
+   * A counter of the write's progress. A waiter takes the write for stalled if it stops changing.
+   */
   steps = 0;
   /** The pause before its next attempt. */
   pauseMs = 0;
   hasWaited = false;
-  /** False if its transport ends it in time. */
+  /** False if the transport has its own timeout for this write. */
   mayStall = true;
-  /** The coalesced puts that share its outcome. */
+  /** The number of coalesced puts that this one has replaced. They share its outcome. */
   replaces = 0;
-  /** Whether a transport has got any of its requests. */
+  /** Whether one of the write's requests has been passed to the transport. */
   hasBegun = false;
-  /** Set once a write with a `ttl` only has to revoke its unused leases. */
+  /** Set once a write with a `ttl` has been applied, and only has to revoke its unused leases. */
   isApplied = false;
-  /** @type {string | undefined} A guest's user at the time of the call. Its member sends it as no other. */
+  /**
+   * For a guest, the user at the time of the call. The member refuses to send the write as anybody
+   * else.
+   *
+   * @type {string | undefined}
+   */
   author;
-  /** @type {(() => boolean) | undefined} Set by a transport that can take an unsent request back. */
+  /**
+   * Takes the request back if it is still unsent. Set by transports that support this.
+   *
+   * @type {(() => boolean) | undefined}
+   */
   withdraw;
-  /** @type {AbortController | undefined} Cancels its request by HTTP. */
+  /**
+   * Cancels the write's HTTP request.
+   *
+   * @type {AbortController | undefined}
+   */
   cancel;
-  /** @type {((error: unknown) => void)} Ends it at once. */
+  /**
+   * Rejects the write at once.
+   *
+   * @type {((error: unknown) => void)}
+   */
   fail = () => {};
   /** @type {(outcome: any) => void} */
   resolve = () => {};
-  /** @type {(() => void) | undefined} Set while it waits. */
+  /**
+   * Wakes the write. Set while it waits for an earlier one.
+   *
+   * @type {(() => void) | undefined}
+   */
   wake;
   abort = () => this.fail(this.call.signal?.reason);
 
@@ -57,7 +89,10 @@ export class Write extends QueueEntry {
     this.steppedAt = madeAt;
   }
 
-  /** A member proposes the writes that need no space first, so they cannot share a lane with puts. */
+  /**
+   * The kind of write, which names its lane. Deletions and puts cannot share a lane, because a
+   * member proposes the writes that need no disk space first.
+   */
   get kind() {
     return this.call.isIncrement ? 'increments' : this.footprint.hasPut ? 'puts' : 'deletions';
   }
@@ -69,8 +104,9 @@ export class Write extends QueueEntry {
   }
 
   /**
-   * Waits until an earlier write is sent or has ended, and ends it if it stalls. The waiter has the
-   * timer, because a Worker on Cloudflare drops the timers and calls of a request that is over.
+   * Waits until an earlier write is sent or has ended, and fails that write if it stalls. The timer
+   * belongs to the waiting write, because a Worker on Cloudflare drops the timers and calls of a
+   * request that has ended.
    *
    * @param {Write} earlier
    * @param {import('./time.js').Time} time
@@ -99,7 +135,14 @@ export class Write extends QueueEntry {
     return (this.lane ? DEADLINE_MS : STALLED_MS) + moreMs - (moreMs % CHECK_MS);
   }
 
-  /** A test that never advances its clock must not hang. @param {Write} earlier @param {import('./time.js').Time} time @param {number} ms */
+  /**
+   * Waits for `ms`, or until `earlier` makes progress. It also sets a real timer, so that a test
+   * that never advances its clock does not hang.
+   *
+   * @param {Write} earlier
+   * @param {import('./time.js').Time} time
+   * @param {number} ms
+   */
   async #pause(earlier, time, ms) {
     let wake = () => {};
     const woken = new Promise((resume) => (wake = this.wake = () => resume(undefined)));

@@ -35,14 +35,19 @@ import { onWake } from './wake-events.js';
  * @typedef {(name: string, options: object, ready: (cluster: Cluster) => Promise<void>) => Promise<Cluster>} Start
  * @typedef {import('./contact.js').Status} Status
  * @typedef {{ name: 'serving', cluster: Cluster } | { name: 'starting' | 'rejoining' | 'away' | 'ended', error: EtcdError }} Phase
- *   the error is that of calls
+ *   `error` is what calls fail with in that phase
  */
 
-/** The pauses between attempts to come back after a removal grow within these bounds. */
+/** The bounds of the back-off between attempts to rejoin after a removal. */
 const [FIRST_PAUSE_MS, LAST_PAUSE_MS] = [1000, 60_000];
-/** A member saves its commit index after two quiet ticks. Offline, it serves only up to there. */
+/**
+ * How long `close` waits after the last change. A member saves its commit index only after two
+ * quiet ticks, and when it starts offline it serves data only up to that index.
+ */
 const SAVE_MS = 300;
-/** How long a member that has asked to leave waits for the news of its removal. */
+/**
+ * How long a member whose request to leave has failed waits to learn that it was removed anyway.
+ */
 const REMOVAL_MS = 100;
 const LINK = /[#&?]join=/;
 const UNINVITED = 'kvorum: this member needs an invitation';
@@ -67,14 +72,26 @@ const isUninvited = (error) => isKind(error, 'InvitationNeeded');
 /** @param {unknown} error */
 const isRefusal = (error) =>
   isKind(error, 'JoinRefused', 'NameTaken', 'InvitationExpired', 'ClusterReplaced');
-/** Whether the leader has answered the member's last probe. @param {Status} [status] */
+/**
+ * Whether the leader has answered the member's last probe.
+ *
+ * @param {Status} [status]
+ */
 const isInTouch = (status) => status?.state === 'connected' || Boolean(status?.isLagging);
-/** Whether the relay lets the member in no more. @param {Status} [status] */
+/**
+ * Whether the relay no longer admits the member, because it lacks an invitation.
+ *
+ * @param {Status} [status]
+ */
 const isTurnedAway = (status) => status?.state === 'offline' && status.isUninvited;
 /** @param {Address} one @param {Address} other */
 const isSame = (one, other) => one.relay[0] === other.relay[0] && one.cluster === other.cluster;
 
-/** The error for the reason with which a member has ended. @param {string} reason */
+/**
+ * Converts the reason why a member has ended into an error.
+ *
+ * @param {string} reason
+ */
 function endError(reason) {
   if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
   return errorOfEnded(isRemovalByFork(reason) ? REMOVED_WITH_COPY : REMOVED);
@@ -89,8 +106,9 @@ function refusalError(reason) {
 }
 
 /**
- * Wraps the function `join` of one client. After a failure it repeats that error for a growing time,
- * because the function may ask its user, and a shared directory tries a failed start again.
+ * Wraps a client's function `join` with a back-off: after a failure, it returns the same result for
+ * a growing time. The function may prompt the user, and a shared directory retries a failed start,
+ * which would otherwise prompt again and again.
  *
  * @param {import('../index.js').OpenOptions['join']} join
  */
@@ -114,9 +132,17 @@ export function paced(join, now = REAL_TIME.now) {
 /** @implements {Transport} */
 export class Guest {
   capabilities = { takesProtobuf: true };
-  /** @type {((reason: string) => void) | undefined} Is called when the member has ended, and a new start may help. */
+  /**
+   * Is called when the member has ended, and a new start may help.
+   *
+   * @type {((reason: string) => void) | undefined}
+   */
   onended;
-  /** @type {(() => Promise<void>) | undefined} Closes the client of a member that has left, before its transport. */
+  /**
+   * Is called after the member has left the cluster, to close the client before its transport.
+   *
+   * @type {(() => Promise<void>) | undefined}
+   */
   onleft;
   #platform;
   #options;
@@ -125,16 +151,28 @@ export class Guest {
   #directory;
   /** @type {Phase} */
   #phase = { name: 'starting', error: closedError() };
-  /** @type {Status | undefined} That of the member which runs. */
+  /**
+   * The connection status of the running member.
+   *
+   * @type {Status | undefined}
+   */
   #status;
-  /** The user in the name of the last member, or nothing if it has none. */
+  /** The user in the name of the last member, or an empty string if that name has none. */
   #user = '';
   #gate = new Gate();
-  /** @type {Set<(contact: import('../client/copy.js').Contact | undefined) => void>} The streams of the connection's state. */
+  /**
+   * The listeners of the `CONTACT` streams.
+   *
+   * @type {Set<(contact: import('../client/copy.js').Contact | undefined) => void>}
+   */
   #listeners = new Set();
   #lastEmitted = '';
   #closed = new AbortController();
-  /** @type {Promise<unknown> | undefined} What follows the end of a member. */
+  /**
+   * Background work that `close` must wait for, such as handling the end of a member.
+   *
+   * @type {Promise<unknown> | undefined}
+   */
   #aftermath;
   /** @type {Promise<object> | undefined} */
   #leaving;
@@ -146,7 +184,12 @@ export class Guest {
   /** @type {(() => void) | undefined} */
   #release;
 
-  /** @param {Platform} platform @param {import('../index.js').OpenOptions} options @param {string} name @param {Start} start */
+  /**
+   * @param {Platform} platform
+   * @param {import('../index.js').OpenOptions} options
+   * @param {string} name
+   * @param {Start} start
+   */
   constructor(platform, options, name, start) {
     this.#platform = platform;
     this.#options = options;
@@ -155,7 +198,11 @@ export class Guest {
     if (options.dir !== undefined) this.#directory = new GuestDirectory(platform, options.dir);
   }
 
-  /** Resolves when a member serves. @param {JoinOptions} joining */
+  /**
+   * Resolves when a member serves.
+   *
+   * @param {JoinOptions} joining
+   */
   async join(joining) {
     await this.#directory?.recover();
     const copy = this.#hasJoinFunction ? await this.#directory?.copy() : undefined;
@@ -172,7 +219,8 @@ export class Guest {
   /** @type {Transport['call']} */
   call(path, request, signal, token, write) {
     if (path !== LEAVE) return this.#call(path, request, signal, token, write?.author);
-    // The clients of `listen` send only bytes or text.
+    // Only the client's own `leave()` sets `leaves`. Remote clients of `listen` cannot, because
+    // their requests are bytes or text.
     if (!Object(request).leaves) return Promise.reject(new EtcdError(Code.NotFound, 'Not Found'));
     return (this.#leaving ??= this.#leave());
   }
@@ -194,7 +242,10 @@ export class Guest {
     else this.#release = void this.#release?.();
   }
 
-  /** From now on refuses the calls that lack a connection, as a closed member does, so that another tab gets them. */
+  /**
+   * From now on, refuses the calls that would wait for a connection, as a closed member does.
+   * Another tab can then take them over.
+   */
   releaseCalls() {
     this.#gate.set({ mode: 'ended', error: withOutcome(closedError(), true) });
   }
@@ -221,7 +272,8 @@ export class Guest {
   }
 
   /**
-   * The member decides which calls need the cluster, and refuses them while it is not connected.
+   * Passes a call to the member. The member refuses calls that need the cluster while it is not
+   * connected, and those are repeated once it is.
    *
    * @param {string} path
    * @param {any} request
@@ -326,7 +378,12 @@ export class Guest {
     return this.#run(address, joining);
   }
 
-  /** Deletes the data of a member that the cluster has removed. Its own link must not bring it back. @param {any} removal */
+  /**
+   * Deletes the data of a member that the cluster has removed. A fixed invitation link is recorded
+   * as used, so that the member cannot rejoin by it.
+   *
+   * @param {any} removal
+   */
   async #deleteCopy(removal) {
     if (isRemovalByFork(removal.message)) return;
     try {
@@ -337,13 +394,18 @@ export class Guest {
     }
   }
 
-  /** A new member replaces the copy, which a forced cluster may lack. Only its user may decide that. @param {any} error */
+  /**
+   * Whether the guest may rejoin by itself after this error. Rejoining replaces its copy, which may
+   * have data that a forced new cluster lacks. In that case only the user may decide.
+   *
+   * @param {any} error
+   */
   #mayRejoinAfter(error) {
     const keepsCopy = this.#directory && isRemovalByFork(error?.message);
     return (isRemoval(error) && !keepsCopy) || isUninvited(error);
   }
 
-  /** Whether a removed member can get an invitation that it has not had. */
+  /** Whether a removed member can get an invitation that it has not used yet. */
   async #canReturn() {
     return this.#hasJoinFunction || this.#directory?.isFresh((await this.#invitation()).invitation);
   }
@@ -364,13 +426,23 @@ export class Guest {
     return addressOf(link);
   }
 
-  /** Starts the member, and waits until it serves. @param {Address} address @param {JoinOptions} joining */
+  /**
+   * Starts the member, and waits until it serves.
+   *
+   * @param {Address} address
+   * @param {JoinOptions} joining
+   */
   async #run(address, joining) {
     const { dir, offline } = this.#options;
     const { relay, cluster, invitation } = address;
     const copy =
       offline && this.#phase.name === 'starting' ? await this.#directory?.copy() : undefined;
-    /** At another address, the copy may be that of another cluster. @param {Status} status */
+    /**
+     * Whether the member may begin to serve. If the address has changed, its copy may belong to
+     * another cluster, so it is served only once that address has proved unreachable.
+     *
+     * @param {Status} status
+     */
     const mayOpen = (status) =>
       isInTouch(status) ||
       Boolean(copy && status.isLoaded && (isSame(copy, address) || status.state === 'offline'));
@@ -409,12 +481,16 @@ export class Guest {
       if (this.#cluster === cluster) this.#aftermath = this.#handleEnd(error);
       wake();
     };
-    /** On a full disk the member still serves. */
+    /**
+     * Records that the directory has a copy. Errors are ignored, so that the member still serves on
+     * a full disk.
+     */
     const recordCopy = () => this.#directory?.recordCopy(address).catch(() => {});
     cluster.onended = (/** @type {string} */ reason) => fail(endError(reason));
     cluster.oncontact = (/** @type {Status} */ status) => {
       const hasConnected = isInTouch(status) && !isInTouch(this.#status);
-      // Without this, the sent writes of an interactive guest would wait for ever.
+      // Fail the calls in flight. The sent writes of an interactive guest would otherwise wait for
+      // ever.
       if (isTurnedAway(status) && !isTurnedAway(this.#status)) cluster.disconnect();
       if (hasConnected && isInvited && this.#cluster === cluster) this.#aftermath = recordCopy();
       isInvited &&= !hasConnected;
@@ -445,14 +521,22 @@ export class Guest {
     this.#enter({ name: 'serving', cluster }, this.#status);
   }
 
-  /** Ends the member that serves. @param {Phase} phase */
+  /**
+   * Ends the member that serves.
+   *
+   * @param {Phase} phase
+   */
   async #stop(phase) {
     const cluster = this.#cluster;
     this.#enter(phase, undefined);
     await cluster?.close();
   }
 
-  /** Handles the end of a member that has served. @param {EtcdError} error */
+  /**
+   * Handles the end of a member that has served.
+   *
+   * @param {EtcdError} error
+   */
   async #handleEnd(error) {
     const mayReturn = !this.#hasAskedToLeave && this.#mayRejoinAfter(error);
     await this.#stop(
@@ -467,11 +551,16 @@ export class Guest {
       mayReturn && (await this.#canReturn().catch(() => false)) ? await this.#rejoin() : error;
     if (!end) return undefined;
     this.#enter({ name: 'ended', error: end }, undefined);
-    // A new start would open the copy, and be refused again.
+    // Do not ask for a restart after a refusal: it would open the offline copy, and be refused
+    // again.
     return isRefusal(end) && this.#options.offline ? undefined : this.onended?.(end.message);
   }
 
-  /** Returns an error if no further attempt can succeed. @returns {Promise<EtcdError | undefined>} */
+  /**
+   * Rejoins the cluster, with a back-off. Returns an error if no further attempt can succeed.
+   *
+   * @returns {Promise<EtcdError | undefined>}
+   */
   async #rejoin() {
     const { signal } = this.#closed;
     for (let ms = FIRST_PAUSE_MS; !signal.aborted; ms = Math.min(2 * ms, LAST_PAUSE_MS)) {

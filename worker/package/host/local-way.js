@@ -1,4 +1,5 @@
-// The transport of `open`: that of its members, with the capabilities that follow from its options.
+// The transport of `open`. It wraps the transport to the members, and adds the capabilities that
+// follow from the options.
 
 /** @typedef {import('../client/transport.js').Transport} Transport */
 
@@ -9,7 +10,11 @@ export class LocalWay {
   #guest;
   #compactsItself;
   #lockPresence;
-  /** @type {(() => Promise<unknown>) | undefined} Set until the first write. */
+  /**
+   * Asks the browser for persistent storage. Cleared after the first write, which calls it.
+   *
+   * @type {(() => Promise<unknown>) | undefined}
+   */
   #persistStorage;
 
   /**
@@ -26,14 +31,18 @@ export class LocalWay {
   ) {
     this.#members = members;
     this.#lockPresence = members.presences?.hold.bind(members.presences);
-    // In a larger cluster, a write that is proposed again after an election may come after a later one.
+    // Only a single member keeps the order of calls. In a larger cluster, a write that is proposed
+    // again after an election may be applied after a later one.
     this.#isAlone = names.length === 1 && !join && !follow;
     if (join) this.#guest = { isInteractive: Boolean(interactive), hasCopy: Boolean(offline) };
     if (dir !== undefined) this.#compactsItself = Boolean(limits?.sleeps);
     if (dir !== undefined && persist) this.#persistStorage = persistStorage;
   }
 
-  /** @returns {Transport['capabilities']} Each write reads them several times, and a spread is slow. */
+  /**
+   * @returns {Transport['capabilities']} built field by field, because each write reads them several
+   *   times, and a spread is slow
+   */
   get capabilities() {
     const { takesProtobuf, order, putLane } = this.#members.capabilities;
     return {
@@ -49,7 +58,7 @@ export class LocalWay {
   /** @type {Transport['call']} */
   call(path, request, signal, token, write) {
     if (write && this.#persistStorage) {
-      // The browser may ask its user, who need never answer.
+      // Do not wait for the result: the browser may prompt its user, who may never answer.
       this.#persistStorage().catch(() => {});
       this.#persistStorage = undefined;
     }

@@ -32,7 +32,8 @@ import { RESTORING, isMark } from './unused-directory.js';
  * @property {(dir: string) => Promise<string[]>} names
  * @property {(dir: string, name: string) => Promise<unknown>} mark
  * @property {(dir: string, name: string) => Promise<unknown>} remove
- * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] excludes the opens of other tabs
+ * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] runs
+ *   `work` while no other tab can open the directory
  * @property {import('./replace.js').Steps} replacing
  * @property {(backup: any) => Promise<Blob>} [download]
  * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
@@ -61,10 +62,17 @@ const HISTORY = {
 const STORE = { sleeps: true, smallFiles: true };
 /** The field `SnapshotResponse.blob`. */
 const BLOB = 3;
-/** The size of a page is unknown before it is read, so this bounds the memory of an export. */
+/**
+ * The number of keys in a page of an export. It bounds the memory, since the size of a page in
+ * bytes is unknown before it is read.
+ */
 const EXPORT_PAGE_KEYS = 32;
 
-/** The function `openStore` of a platform. @param {Platform} platform */
+/**
+ * Creates the function `openStore` for a platform.
+ *
+ * @param {Platform} platform
+ */
 export const storeOpener = (platform) =>
   taking(
     'openStore',
@@ -77,7 +85,10 @@ export const storeOpener = (platform) =>
       const retention = history === undefined ? HISTORY : historyOf(history);
       const limits = { ...STORE, compactWhenFull, watchedBytes: WATCHED_BYTES, ...retention };
       const loadSidecar = async () => instantiate(await platform.sidecarModule(sidecarWasm));
-      /** @param {import('../client/client.js').Client} etcd @param {import('../client/transport.js').Transport} transport */
+      /**
+       * @param {import('../client/client.js').Client} etcd
+       * @param {import('../client/transport.js').Transport} transport
+       */
       const methods = (etcd, transport) =>
         limitArguments(
           {
@@ -105,7 +116,11 @@ export const storeOpener = (platform) =>
     },
   );
 
-/** The function `restoreStore` of a platform. @param {Platform} platform */
+/**
+ * Creates the function `restoreStore` for a platform.
+ *
+ * @param {Platform} platform
+ */
 export const storeRestorer = (platform) =>
   taking(
     'restoreStore',
@@ -117,7 +132,8 @@ export const storeRestorer = (platform) =>
       checkDir('restoreStore', dir);
       checkBackup(backup);
       await restore(platform, options).catch((error) => {
-        // A backup that is not read to its end holds the history of its store.
+        // Cancel the stream: the store that produces a backup cannot compact its history until the
+        // backup has been read or canceled.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});
         if (error instanceof EtcdError) throw error;
         throw new EtcdError(
@@ -129,7 +145,24 @@ export const storeRestorer = (platform) =>
     },
   );
 
-/** @param {Platform} platform @param {import('../index.js').RestoreStoreOptions} options */
+/**
+ * Restores a backup into a directory. Marker files make this safe against a crash at any step:
+ *
+ * 1. Create a marker `restoring-UUID`. While it exists, the directory cannot be opened as an empty
+ *    store.
+ * 2. Check that the marker is still there, since another restore or a deletion may have come first.
+ *    Then restore the member's files.
+ * 3. Create the marker `ONE_MEMBER`, which makes the directory a store, and remove all `restoring-`
+ *    markers.
+ *
+ * A directory with a `restoring-` marker and without `ONE_MEMBER` is an unfinished restore, which
+ * may be repeated. If only step 3 was missing, the repetition completes it, and throws to report
+ * that the data is that of the earlier restore. replace.js handles a directory that already has a
+ * store.
+ *
+ * @param {Platform} platform
+ * @param {import('../index.js').RestoreStoreOptions} options
+ */
 async function restore(platform, { dir, backup, replace: mayReplace, wasm, sidecarWasm, thread }) {
   const mark = `${RESTORING}-${crypto.randomUUID()}`;
   const { whileSettingUp = (_, work) => work() } = platform;

@@ -1,4 +1,5 @@
-// The way to several members in this process, on which the puts of one key do not wait for each other.
+// The transport to several members in this process. It pipelines the puts of one key, so that they
+// do not wait for each other.
 // A member with `ordersPuts` keeps the order of those that it is given, so its name is their lane.
 
 import { Cluster } from './cluster.js';

@@ -1,14 +1,15 @@
-// Decides when a member opens its socket to a relay, and when it gives one up. It has no timer: its
-// host passes the time, and calls `tick` at `dueAt`. web/src/browser/socket.rs has the same rules.
+// Decides when a member opens its socket to a relay, and when it closes one that has failed. It has
+// no timer: its host passes the time, and calls `tick` at `dueAt`. web/src/browser/socket.rs has
+// the same rules.
 //
 //              pause ends, or wake         first message         check, or wake
 //   paused ───────────────────► opening ───────────────► open ─────────────────► checking
 //     ▲                            │                      │ ▲─────── a message ──────┤
 //     └── closed, or out of time ──┴──────────────────────┴──────────────────────────┘
 //
-// An open socket is `resting` from the relay's offer until the member sends or checks it. Keepalives are
-// then rare: see crates/kvorum/src/transport/rest.rs. A socket that the relay has refused for good, or
-// that has not begun, is `idle`.
+// An open socket is `resting` from the relay's offer until the member sends or checks it.
+// Keepalives are then rare: see crates/kvorum/src/transport/rest.rs. A socket that the relay has
+// refused for good, or that has not begun, is `idle`.
 
 import {
   ATTEMPT_MAX_MS,
@@ -24,7 +25,7 @@ import {
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [50, 2500];
 const TICK_MS = 1000;
 const SILENCE_MS = SILENT_CHECKS * TICK_MS;
-/** A tick that is so late shows that the process was suspended. */
+/** If a tick is this late, the process was suspended. */
 const LATE_MS = 1000;
 
 export class SocketState {
@@ -39,7 +40,7 @@ export class SocketState {
   #lateMs = CHECK_MS;
   #handshakeMs = 0;
   #beganAt = 0;
-  /** The times of the socket's last message, of its last large one, and of its last keepalive. */
+  /** When the socket received its last message, its last large message, and its last keepalive. */
   #received = nothingReceived();
 
   /** @param {() => number} random */
@@ -47,14 +48,23 @@ export class SocketState {
     this.#random = random;
   }
 
-  /** Notes that an attempt begins. @param {number} now */
+  /**
+   * Records that a connection attempt begins.
+   *
+   * @param {number} now
+   */
   begin(now) {
     this.#beganAt = now;
     this.#received = nothingReceived();
     this.#enter('opening', now + this.#attemptMs);
   }
 
-  /** Notes a message. One without bytes is a keepalive. @param {number} now @param {number} bytes */
+  /**
+   * Records a received message. An empty one is a keepalive.
+   *
+   * @param {number} now
+   * @param {number} bytes
+   */
   hear(now, bytes) {
     this.#received.anyAt = now;
     if (bytes >= LARGE_BYTES) this.#received.largeAt = now;
@@ -68,12 +78,20 @@ export class SocketState {
     else if (this.state !== 'open' || this.dueAt === Infinity) this.#watch(now);
   }
 
-  /** Notes that the member has echoed the relay's offer. @param {number} now */
+  /**
+   * Records that the member has accepted the relay's offer to rest, so that keepalives become rare.
+   *
+   * @param {number} now
+   */
   rest(now) {
     this.#enter('resting', now + LINK_REST_MS + SILENCE_MS);
   }
 
-  /** Notes that the member sends, after which the relay's keepalives resume. @param {number} now */
+  /**
+   * Records that the member sends again, after which the relay's keepalives resume.
+   *
+   * @param {number} now
+   */
   endRest(now) {
     if (this.state !== 'resting') return;
     this.#trustIfOld(now);
@@ -81,7 +99,12 @@ export class SocketState {
     this.#watch(now);
   }
 
-  /** Notes that the socket has ended. @param {number} now @param {'lost' | 'turned away' | 'refused'} how */
+  /**
+   * Records that the socket has closed, and schedules the next attempt unless it was refused.
+   *
+   * @param {number} now
+   * @param {'lost' | 'turned away' | 'refused'} how
+   */
   lose(now, how) {
     if (how === 'refused') return this.stop();
     if (how === 'lost' && this.state !== 'opening') this.#pauseMs = PAUSE_MIN_MS;
@@ -94,7 +117,8 @@ export class SocketState {
   }
 
   /**
-   * Gives an open socket a short time to show that it works. If that ends a rest, the host tells the relay.
+   * Starts a short timeout in which an open socket must receive a message. If this ends a rest, the
+   * host notifies the relay.
    *
    * @param {number} now
    * @param {boolean} isProbed whether a request has just been sent, which is answered at once
@@ -113,7 +137,12 @@ export class SocketState {
     if (this.state === 'open' || dueAt < this.dueAt) this.#enter('checking', dueAt);
   }
 
-  /** Notes that the network may have changed. @param {number} now @param {boolean} isProbed */
+  /**
+   * Handles a possible change of network, by reconnecting sooner or checking the socket.
+   *
+   * @param {number} now
+   * @param {boolean} isProbed
+   */
   wake(now, isProbed) {
     this.#pauseMs = PAUSE_MIN_MS;
     if (this.state === 'paused') this.dueAt = now;
@@ -121,7 +150,12 @@ export class SocketState {
     else this.dueAt = Math.min(this.dueAt, Math.max(now, this.#beganAt + CHECK_MS));
   }
 
-  /** Notes that the device has slept, for a time that `now` does not count. @param {number} now */
+  /**
+   * Handles a wake from sleep. `now` does not include the time asleep, so the times of earlier
+   * messages are discarded.
+   *
+   * @param {number} now
+   */
   resume(now) {
     this.#received.anyAt = this.#received.largeAt = -Infinity;
     this.wake(now, false);
@@ -152,7 +186,8 @@ export class SocketState {
 
   /** @param {number} now @returns {'close' | undefined} */
   #tickWhileOpen(now) {
-    // The messages for a process that was suspended may still be unread.
+    // After a suspension, silence proves nothing, because messages may have arrived and still be
+    // unread.
     const wasSuspended = now - this.dueAt > LATE_MS;
     if (!wasSuspended && now - this.#received.anyAt >= SILENCE_MS) return 'close';
     if (this.state === 'open') this.#watch(now);
@@ -160,12 +195,16 @@ export class SocketState {
     return undefined;
   }
 
-  /** A socket that has lasted ends the patience for late keepalives. @param {number} now */
+  /**
+   * Resets the tolerance for late keepalives once a socket has stayed open for long enough.
+   *
+   * @param {number} now
+   */
   #trustIfOld(now) {
     if (now - this.#beganAt > SILENCE_MS) this.#lateMs = CHECK_MS;
   }
 
-  /** Without keepalives, silence means nothing. */
+  /** Whether the relay sends keepalives. If it does not, silence is no sign of a failure. */
   get #hasKeepalives() {
     return this.#received.keepaliveAt > -Infinity;
   }

@@ -1,16 +1,26 @@
-// The one alarm of a store's object. Usually it is the member's. While somebody is present it is
-// *shared*: a row then has the member's time, so that a check of the sockets need not start the member.
+// The single alarm of a store's Durable Object. Usually only the member uses it. While clients are
+// present, it is *shared* with the check of their sockets. The member's wake time is then kept in a
+// row, so that an alarm for that check need not start the member.
 
 import { isLost } from '../object/alarms.js';
 import { readMemberAlarm, writeMemberAlarm } from './record.js';
 
 export class Alarm {
   #ctx;
-  /** @type {number | null | undefined} The time of the object's alarm, once it is read. */
+  /**
+   * The time of the object's alarm: null if none is set, and undefined until it is loaded.
+   *
+   * @type {number | null | undefined}
+   */
   #at;
-  /** The time for which the alarm has rung last. */
+  /** The scheduled time of the last alarm that fired. */
   #rungAt = 0;
-  /** @type {{ at: number | null } | null | undefined} The row once it is read; null unless shared. */
+  /**
+   * The row with the member's wake time: null unless the alarm is shared, and undefined until it is
+   * read.
+   *
+   * @type {{ at: number | null } | null | undefined}
+   */
   #row;
   /** @type {Pick<ObjectState['storage'], 'getAlarm' | 'setAlarm' | 'deleteAlarm'>} */
   #platform;
@@ -42,24 +52,33 @@ export class Alarm {
     if (this.#at !== undefined) return;
     const at = await this.#platform.getAlarm();
     this.#at ??= at;
-    // The platform gives up an alarm that fails too often.
+    // Set a shared alarm again if it is missing, because the platform drops an alarm that fails too
+    // often.
     if (this.#at === null && this.isShared) this.ringBy(Date.now());
     this.renewIfLost();
   }
 
-  /** Sets the alarm again if it has not rung. All later wishes would wait for it. */
+  /**
+   * Sets the alarm again if it is overdue and has not fired. It would otherwise block all later
+   * alarms, since only the earliest time is set.
+   */
   renewIfLost() {
     if (this.#at && isLost(this.#at)) this.#set(Date.now());
   }
 
-  /** Forgets all that was read, after a restore or a deletion has changed it. */
+  /** Drops the cached state, after a restore or a deletion has changed the storage. */
   reset() {
     this.#at = undefined;
     this.#row = undefined;
     this.#subclass?.reset();
   }
 
-  /** Keeps the platform's methods, which the subclass's will replace. @param {import('./subclass-alarm.js').SubclassAlarm} subclass */
+  /**
+   * Shares the alarm with a subclass. Saves the platform's alarm methods first, because
+   * `SubclassAlarm` replaces them on `ctx.storage`.
+   *
+   * @param {import('./subclass-alarm.js').SubclassAlarm} subclass
+   */
   shareWith(subclass) {
     const { storage } = this.#ctx;
     this.#subclass = subclass;
@@ -75,14 +94,22 @@ export class Alarm {
     return Promise.all([this.#platform.deleteAlarm(), this.#ctx.storage.deleteAll()]);
   }
 
-  /** Sets the time at which the member is woken. @param {number | null} at */
+  /**
+   * Sets the time at which the member is woken.
+   *
+   * @param {number | null} at
+   */
   wakeAt(at) {
     if (!this.isShared) return this.#set(at);
     this.#save({ at });
     return at === null ? undefined : this.ringBy(at);
   }
 
-  /** Brings the alarm forward to this time, which does not wake the member. @param {number} at */
+  /**
+   * Makes the alarm fire no later than `at`, without changing the member's wake time.
+   *
+   * @param {number} at
+   */
   ringBy(at) {
     if (at < (this.#at ?? Infinity)) this.#set(at);
   }
@@ -98,7 +125,7 @@ export class Alarm {
   }
 
   /**
-   * Notes that the alarm has rung. Returns whether it has rung for the member.
+   * Records that the alarm has fired. Returns whether the member is due to be woken.
    *
    * @param {boolean} isRetry whether this alarm has failed before, perhaps in the member's work
    * @param {number} [scheduledAt]
@@ -109,13 +136,14 @@ export class Alarm {
     if (!this.isShared) return true;
     const at = this.memberAt ?? Infinity;
     const isDue = isRetry || at <= Date.now();
-    // The row keeps its time until `onMemberWoken`, so that the next alarm makes up for a kill.
+    // Clear the time only in memory. The row keeps it until `onMemberWoken`, so that the next alarm
+    // wakes the member again if the object is killed before then.
     if (isDue) this.#row = { at: null };
     else this.ringBy(at);
     return isDue;
   }
 
-  /** Notes that the member has done what the alarm had rung for. */
+  /** Records that the member has finished the work that it was woken for. */
   onMemberWoken() {
     if (this.#saved?.at === null) this.#save(this.#saved);
   }
@@ -124,7 +152,8 @@ export class Alarm {
   #set(wanted) {
     const other = this.#subclass?.at ?? null;
     const first = other === null ? wanted : Math.min(other, wanted ?? Infinity);
-    // The platform loses an alarm that is set to the time for which it rings, or to the present.
+    // Use a time in the future: the platform loses an alarm that is set to the present, or to the
+    // time of the alarm that is firing.
     const soonest = Math.max(Date.now(), this.#rungAt) + 1;
     const at = first === null ? null : Math.max(first, soonest);
     const isAboutToRing = this.#at && this.#at <= soonest && !isLost(this.#at);

@@ -1,6 +1,7 @@
-// The answers to recent writes by HTTP, so that a request which arrives twice is applied once.
-// client/request-id.js says why one may. They stay in memory, but where a second run would count twice
-// or lose a value, a receipt also outlasts a restart.
+// Caches the answers to recent writes by HTTP, so that a request which arrives twice is applied
+// once. client/request-id.js explains how that happens. The cache is in memory. For `increment` and
+// `take`, where a second run would count twice or lose a value, a stored receipt also survives a
+// restart.
 
 import { INCREMENT } from '../../client/counter.js';
 import { KeptAnswers, checksum } from '../../http/repeats.js';
@@ -8,16 +9,20 @@ import { parseRequest } from './calls.js';
 
 /** @typedef {import('./calls.js').Answer} Answer */
 
-/** All stores of an isolate share the limits of these answers. */
+/** The cache is global, so that its limits apply to all stores of an isolate together. */
 const kept = new KeptAnswers();
 
-/** Whether a request is that of `increment` or `take`. @param {string} body */
+/**
+ * Whether a request is that of `increment` or `take`.
+ *
+ * @param {string} body
+ */
 function needsReceipt(body) {
   const request = parseRequest(body);
   return INCREMENT in request || (request.prev_kv === true && !('value' in request));
 }
 
-/** The writes of one store that is awake. */
+/** Deduplicates the writes of one running store. */
 export class Answered {
   /** @type {Map<string, Promise<Answer>>} */
   #pending = new Map();
@@ -51,7 +56,8 @@ export class Answered {
     this.#pending.set(name, answer);
     try {
       const given = await answer;
-      // The kept answers outlast an object whose commit fails.
+      // Cache the answer only once the write is durable, because the cache outlives an object whose
+      // commit fails.
       await this.#storage.sync();
       kept.keep(name, given);
       return given;
@@ -61,7 +67,8 @@ export class Answered {
   }
 
   /**
-   * An ID has one receipt, whose answer has the checksum of its request. Another request runs without one.
+   * Runs a write with a stored receipt. There is one receipt for each ID, and it includes the
+   * checksum of its request. A different request with the same ID runs without a receipt.
    *
    * @param {import('./calls.js').Caller} caller
    * @param {string} id

@@ -1,5 +1,5 @@
-// A store's archive. A change sets an alarm, and a sidecar exists only during the upload: between
-// uploads the store has no timer.
+// Uploads a store's changes to its archive. A change sets an alarm, and the sidecar exists only
+// during the upload, so that the store needs no timer in between, and can hibernate.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { field } from '../../client/protobuf.js';
@@ -9,13 +9,18 @@ import { openSidecar, storageAt } from '../object/sidecar.js';
 
 /** @typedef {NonNullable<import('./options.js').Settings['archive']>} Settings */
 
-/** The least time after which an upload that has failed, or was cut off, is repeated. */
+/** The least delay before a failed or interrupted upload is retried. */
 const RETRY_MS = 60_000;
-/** The memory for the objects of one upload or restore. They then have about a megabyte each. */
+/**
+ * The memory budget of one upload or restore. It results in archive objects of about a megabyte.
+ */
 const MEMORY_BYTES = 8 * 1024 * 1024;
 /** The field `Archived.revision` in crates/member/api/src/sidecar.rs. */
 const REVISION = 1;
-/** The directory with an empty object for each history, named by the times of its first upload and first change. */
+/**
+ * The directory in the archive that has an empty object for each history. Its name is the time of
+ * the history's first upload, and that of its first change.
+ */
 const BEGINNINGS = 'beginnings';
 
 /** @param {string} name */
@@ -25,13 +30,19 @@ export const noArchive = (name) =>
     `store ${JSON.stringify(name)} has no archive: set STORE_ARCHIVE, or the option archive`,
   );
 
-/** The name is one part of the path, so that no store's archive lies within another's. @param {string} url @param {string} name */
+/**
+ * The URL of a store's archive. The name is escaped into a single path segment, so that no store's
+ * archive lies within another's.
+ *
+ * @param {string} url
+ * @param {string} name
+ */
 const urlOf = (url, name) =>
   `${url.replace(/\/+$/, '')}/${encodeURIComponent(name).replaceAll('.', '%2E')}`;
 
 /**
- * The sidecar dates a history by its first upload. Moves a time to that upload, if the history had
- * begun by then.
+ * Adjusts a time for the sidecar, which dates a history by its first upload. If `time` lies between
+ * a history's first change and its first upload, it returns the time of that upload.
  *
  * @param {Record<string, any>} env
  * @param {Settings} settings
@@ -56,7 +67,7 @@ export async function archivedTime(env, { url }, name, time) {
  * @param {Record<string, any>} env
  * @param {Settings} settings
  * @param {string} name
- * @param {string} [moment] what it restores
+ * @param {string} [moment] the point in time to restore
  */
 export function sidecarFor(env, { url, keep, key }, name, moment) {
   const [, binding] = url.match(/^r2:\/\/([^/]+)/) ?? [];
@@ -76,7 +87,11 @@ export class Archive {
   #settings;
   /** Whether the store may have changed since the last upload began. */
   #hasChanged = false;
-  /** @type {Promise<unknown> | undefined} The last of the uploads that run or wait. */
+  /**
+   * The last upload in the queue, while any is running or waiting.
+   *
+   * @type {Promise<unknown> | undefined}
+   */
   #uploading;
 
   /**
@@ -86,7 +101,8 @@ export class Archive {
   constructor(running, settings) {
     this.#running = running;
     this.#settings = settings;
-    // The member deletes compacted history only if it knows that the archive has it.
+    // Report the archived revision to the member, which deletes compacted history only once it is
+    // archived.
     const archived = field(FromSidecar.Archived, [field(REVISION, running.fields.archived)]);
     running.host.attach({
       start: (/** @type {any} */ { send }) => send(archived),
@@ -95,7 +111,7 @@ export class Archive {
     });
   }
 
-  /** Plans an upload, unless one is planned. */
+  /** Records a change, and schedules an upload unless one is scheduled. */
   onChange() {
     this.#hasChanged = true;
     const { uploadAt, archived } = this.#running.fields;
@@ -104,19 +120,22 @@ export class Archive {
     this.#save({ uploadAt: Date.now() + this.#settings.intervalMs, begunAt });
   }
 
-  /** @param {number} revision the store's current one */
+  /** @param {number} revision the store's current revision */
   onRevision(revision) {
     if (revision > this.#running.fields.archived) this.onChange();
   }
 
-  /** Begins an upload if it is due. The alarm does not wait for it, because leases need the next one. */
+  /**
+   * Starts an upload if one is due. The alarm handler does not wait for it, because that would
+   * delay the next alarm, which may have to expire leases.
+   */
   uploadIfDue() {
     if ((this.#running.fields.uploadAt ?? Infinity) > Date.now()) return;
     if (this.#uploading) this.#planRetry();
     else this.uploadChanges();
   }
 
-  /** Uploads the changes that wait, and logs a failure. Returns its message. */
+  /** Uploads the pending changes. If that fails, it logs the error and returns its message. */
   async uploadChanges() {
     const { uploadAt, name } = this.#running.fields;
     if (uploadAt === null) return undefined;
@@ -153,7 +172,8 @@ export class Archive {
     const archived = await new Promise((resolve) =>
       host.attach({
         start: (/** @type {object} */ member) => resolve(sidecar.upload(member, fields.archived)),
-        // Each part of the history is a step. Steps run in order, so messages keep theirs.
+        // Handle each message as a step of its own, so that requests can run in between. Steps run
+        // in order, so the messages stay in order.
         handle: (/** @type {Uint8Array} */ message) => loop.soon(() => sidecar.handle(message)),
         free() {},
       }),

@@ -1,4 +1,4 @@
-// Puts the writes of a Worker's client back into the order of their numbers (sequence.js).
+// Restores the order of the writes of a Worker's client, by their sequence numbers (sequence.js).
 //
 //   arrival ──► a later write has begun: refused
 //          ──► its predecessor has begun, or it has none: begins
@@ -7,7 +7,8 @@
 //               ▼  │
 //          `isWaiting`, and the Worker's follow-up, which may name another predecessor
 //
-// A write stays here while it waits. Its request may be over, and would then leave a further gap.
+// A waiting write is kept here, and not sent back for a retry. The Worker's request may have ended
+// by then, and the write would leave another gap.
 
 import { Code } from '../../client/error.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -17,20 +18,24 @@ import { ARRIVAL_MS } from './sequence.js';
  * @typedef {import('./calls.js').Answer} Answer
  * @typedef {import('./sequence.js').SequenceNumber} SequenceNumber
  * @typedef {Pick<import('../../client/time.js').Timers, 'setTimeout'>} Timers
- *
  * @typedef {object} Arrival
  * @property {number} number
  * @property {number} after
- * @property {boolean} hasStream which ends with its call
+ * @property {boolean} hasStream whether it has a stream, which would end if its call were answered
+ *   early
  * @property {number} waitedMs
  * @property {() => Promise<Answer>} begin
- * @property {(answer: Answer | Promise<Answer>) => void} [respond] none while a follow-up is due
+ * @property {(answer: Answer | Promise<Answer>) => void} [respond] unset while the Worker's
+ *   follow-up is awaited
  */
 
 const CHECK_MS = 500;
-/** The clients that an object remembers. The next write of a forgotten one may wait for a check. */
+/**
+ * The number of clients that an object tracks. The next write of one that was dropped may be
+ * delayed until a check.
+ */
 const CLIENTS_MAX = 4096;
-/** The answers that wait for the follow-ups of one client. */
+/** The most answers that are kept for the follow-ups of one client. */
 const ANSWERS_MAX = 256;
 
 const WAITING = { code: Code.Unavailable, text: 'kvorum: this write waits', isWaiting: true };
@@ -49,7 +54,11 @@ const OUTDATED = {
 
 export class Arrivals {
   #time;
-  /** @type {Map<string, ClientArrivals>} The least recently used first. */
+  /**
+   * The state of each client, the least recently used first.
+   *
+   * @type {Map<string, ClientArrivals>}
+   */
   #clients = new Map();
 
   /** @param {Timers} time */
@@ -58,7 +67,7 @@ export class Arrivals {
   }
 
   /**
-   * Begins a write at its turn.
+   * Begins a write once its predecessor has begun.
    *
    * @param {SequenceNumber} sequenceNumber
    * @param {() => Promise<Answer>} begin
@@ -73,7 +82,12 @@ export class Arrivals {
     );
   }
 
-  /** Answers a write that had to wait. @param {SequenceNumber} sequenceNumber @returns {Promise<Answer>} */
+  /**
+   * Answers a write that had to wait.
+   *
+   * @param {SequenceNumber} sequenceNumber
+   * @returns {Promise<Answer>}
+   */
   followUp({ client, number, after = 0 }) {
     return new Promise((respond) => this.#use(client).followUp(number, after, respond));
   }
@@ -91,9 +105,17 @@ class ClientArrivals {
   #time;
   /** The number of the last write that has begun. */
   #last = 0;
-  /** @type {Arrival[]} In the order of their numbers. */
+  /**
+   * The waiting writes, sorted by number.
+   *
+   * @type {Arrival[]}
+   */
   #waiting = [];
-  /** @type {Map<number, Promise<Answer>>} Of the writes that have begun before their follow-up. */
+  /**
+   * The answers of the writes that began before their follow-up arrived, by number.
+   *
+   * @type {Map<number, Promise<Answer>>}
+   */
   #answers = new Map();
   #isCheckDue = false;
 
@@ -111,7 +133,11 @@ class ClientArrivals {
     return this.#planCheck();
   }
 
-  /** @param {number} number @param {number} after @param {NonNullable<Arrival['respond']>} respond */
+  /**
+   * @param {number} number
+   * @param {number} after
+   * @param {NonNullable<Arrival['respond']>} respond
+   */
   followUp(number, after, respond) {
     const index = this.#waiting.findIndex((arrival) => arrival.number === number);
     if (index < 0) respond(this.#answers.get(number) ?? FORGOTTEN);
@@ -120,7 +146,11 @@ class ClientArrivals {
     if (index >= 0 && after <= this.#last) this.#beginUpTo(index);
   }
 
-  /** Begins the waiting writes up to this index, and those that have waited for them. @param {number} index */
+  /**
+   * Begins the waiting writes up to this index, and those that have waited for them.
+   *
+   * @param {number} index
+   */
   #beginUpTo(index) {
     const waiting = this.#waiting;
     let count = index + 1;
@@ -145,7 +175,8 @@ class ClientArrivals {
       ({ after, waitedMs }) => after <= this.#last || waitedMs > ARRIVAL_MS,
     );
     if (due >= 0) this.#beginUpTo(due);
-    // Only the first write behind a gap is asked, unless its follow-up is missing too.
+    // Ask for a follow-up only from the first write behind each gap. If that follow-up does not
+    // come, the next check asks the write after it.
     const open = this.#waiting.filter(({ respond }) => respond);
     const numbers = new Set(open.map(({ number }) => number));
     for (const arrival of open) {
@@ -157,7 +188,15 @@ class ClientArrivals {
   }
 }
 
-/** Adds an entry, and drops the oldest above a limit. @template K, V @param {number} limit @param {Map<K, V>} map @param {K} key @param {V} value */
+/**
+ * Adds an entry, and drops the oldest above a limit.
+ *
+ * @template K, V
+ * @param {number} limit
+ * @param {Map<K, V>} map
+ * @param {K} key
+ * @param {V} value
+ */
 function setWithin(limit, map, key, value) {
   const [oldest] = map.set(key, value).keys();
   if (map.size > limit) map.delete(oldest);

@@ -1,4 +1,4 @@
-// What a Worker and a store's object say to each other: callers, paths, answers and their limits.
+// The interface between a Worker and a store's object: callers, paths, answers, and their limits.
 
 import { EXPIRED } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -7,23 +7,27 @@ import { REQUEST_BYTES } from '../../http/routes.js';
 
 /**
  * @typedef {import('../../http/json.js').Answer} Answer
- *
  * @typedef {object} Caller
- * @property {string} store the name, which an object does not know by itself
+ * @property {string} store the store's name, which its object cannot find out by itself
  * @property {import('../index.js').Access} access
- * @property {string} [prefix] what it may read and write; only a caller outside the Worker has one
- * @property {string} [readPrefix] what it may also read
+ * @property {string} [prefix] the keys that it may read and write; set only for callers outside the
+ *   Worker
+ * @property {string} [readPrefix] further keys that it may read
  * @property {object} [claims] for the store's rule
- * @property {number} [expires] the end of the caller's token, as by `Date.now`
- * @property {import('../index.js').TokenLimits} [limits] those of the caller's token
+ * @property {number} [expires] when the caller's token expires, in the unit of `Date.now`
+ * @property {import('../index.js').TokenLimits} [limits] the limits of the caller's token
  * @property {true} [hasChannel] whether `serveApi` has the option `socket`
- * @property {string} [user] the token of a user of etcd's
- * @property {string[]} [grantedLeases] within the object: those for the `ttl` of the present write
+ * @property {string} [user] the token of an etcd user
+ * @property {string[]} [grantedLeases] set within the object: the leases granted for the `ttl` of
+ *   the current write
  * @property {boolean} [isOwn] whether it is `ownStore()`
  */
 
 export const CALLER_HEADER = 'Kvorum-Caller';
-/** Begins a message that the reader of a socket sends back, to show that it has read all before it. */
+/**
+ * The prefix of a flow control marker. The reader of a socket sends the marker back, to acknowledge
+ * all messages before it.
+ */
 export const MARKER = '{"acknowledge":';
 
 export const [PUT, DELETE, TXN] = ['/v3/kv/put', '/v3/kv/deleterange', '/v3/kv/txn'];
@@ -38,12 +42,21 @@ export const NEEDS_UPLOAD = 'nothing was restored. With `during`, a restore need
 
 const [NAME_BYTES, PREFIX_BYTES] = [256, 1024];
 
-/** Whether a call waits in the queue of a lock or an election. @param {string} path */
+/**
+ * Whether a call waits in the queue of a lock or an election.
+ *
+ * @param {string} path
+ */
 export const waits = (path) => path === '/v3/lock/lock' || path === CAMPAIGN;
 
 const LEASE_CALL = /lease\/(grant|keepalive)/;
 
-/** Whether a call, or a message of a socket, may grant or renew a lease. @param {string} path @param {string} text */
+/**
+ * Whether a call, or a message of a socket, may grant or renew a lease.
+ *
+ * @param {string} path
+ * @param {string} text
+ */
 export const mayStartLease = (path, text) =>
   LEASE_CALL.test(path) || waits(path) || LEASE_CALL.test(text) || /ttl\\?"/.test(text);
 
@@ -62,7 +75,13 @@ export function checkExpiry({ expires = Infinity }) {
   if (Date.now() >= expires) throw invalidToken(EXPIRED);
 }
 
-/** A code unit takes at most three bytes, so most texts need not be encoded. @param {string} text @param {number} bytes */
+/**
+ * Whether a text has more than `bytes` in UTF-8. A code unit takes at most three bytes, so most
+ * texts need not be encoded.
+ *
+ * @param {string} text
+ * @param {number} bytes
+ */
 const isLonger = (text, bytes) =>
   3 * text.length > bytes && new TextEncoder().encode(text).length > bytes;
 
@@ -84,7 +103,8 @@ export function checkPrefix(what, prefix) {
 }
 
 /**
- * An error as an answer, since RPC drops the code of an error that is thrown.
+ * Converts an error into an answer. Errors are returned and not thrown, because RPC would drop
+ * their code.
  *
  * @param {any} error
  * @returns {Answer}
@@ -92,7 +112,8 @@ export function checkPrefix(what, prefix) {
 export function refusal(error) {
   const text = String(error?.message ?? error);
   if (error instanceof EtcdError) return { code: error.code, text };
-  // A watch that is refused for a wrong option must end, and not try again for ever.
+  // Use codes that a client does not retry. Otherwise a watch with a wrong option would reconnect
+  // for ever.
   return {
     code:
       error instanceof TypeError || error instanceof RangeError
@@ -102,7 +123,11 @@ export function refusal(error) {
   };
 }
 
-/** Returns the message in an answer, or throws its error. @param {Answer} answer */
+/**
+ * Returns the message in an answer, or throws its error.
+ *
+ * @param {Answer} answer
+ */
 export function resultOf({ code, text }) {
   if (code !== 0) throw new EtcdError(code, text);
   return JSON.parse(text);
@@ -122,7 +147,7 @@ export function parseRequest(text) {
     const request = JSON.parse(text.trim() || '{}', /\d{16}/.test(text) ? exactly : undefined);
     if (request?.constructor === Object) return request;
   } catch {
-    // The error below serves for all requests that cannot be read.
+    // Fall through to the error below, which covers all malformed requests.
   }
   throw new EtcdError(Code.InvalidArgument, 'the request is not an object in JSON');
 }
@@ -136,7 +161,11 @@ export function parseRequest(text) {
 export const fieldOf = (message, name) =>
   message[name] ?? message[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] ?? undefined;
 
-/** The bytes of a field in base64, in either alphabet. @param {unknown} field */
+/**
+ * Decodes a field in standard or URL-safe base64.
+ *
+ * @param {unknown} field
+ */
 export function bytesOf(field = '') {
   try {
     if (typeof field === 'string') {
@@ -145,12 +174,16 @@ export function bytesOf(field = '') {
       );
     }
   } catch {
-    // The error below serves for all fields that cannot be read.
+    // Fall through to the error below, which covers all malformed fields.
   }
   throw new EtcdError(Code.InvalidArgument, 'a key or a name in the request is not in base64');
 }
 
-/** The ID of a lease in a request. @param {unknown} field */
+/**
+ * The ID of a lease in a request.
+ *
+ * @param {unknown} field
+ */
 export function leaseId(field = 0) {
   if (typeof field !== 'object' && /^-?\d{1,19}$/.test(String(field))) return BigInt(String(field));
   throw new EtcdError(Code.InvalidArgument, 'the ID of a lease in the request is not an integer');
@@ -167,7 +200,8 @@ export async function readAll(stream, limit) {
   let length = 0;
   for await (const piece of stream ?? []) {
     length += piece.length;
-    // The rest is still read, so that its sender gets the answer.
+    // Over the limit, keep reading and discard the data, so that the sender can finish and receive
+    // the error.
     if (length > limit) pieces.length = 0;
     else pieces.push(piece);
   }

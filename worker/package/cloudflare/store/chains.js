@@ -1,16 +1,19 @@
-// Slows down reactions that keep causing themselves or each other.
+// Throttles reactions that keep triggering themselves or each other.
 //
 //   a change ──► call ──► write ──► call ──► write ──► …       a *chain*
 //   depth 0               depth 1            depth 2
 //
-// A long queue is many short chains, and each expiry begins a new one. Only the puts of deep calls
-// below a reaction's prefix count. Past a number of them, a reaction pauses after each, and the pause
-// doubles with each further depth. A cycle with several puts in each call grows wide instead. It shows
-// in a key that causes its own put more often than the chain is deep, and each call doubles its pause.
+// Ordinary work is not throttled: a long queue of jobs is many short chains, and each expiry begins
+// a new one. A put counts only if it comes from a deep call, and falls under a reaction's prefix.
+// After `FREE_PUTS` of them, the reaction pauses after each, and the pause doubles with each
+// further level. A cycle with several puts per call grows wide instead of deep. It is recognized by
+// a key that triggers its own put more often than the chain is deep, and then each call doubles the
+// pause.
 //
-// With `nodejs_compat`, `AsyncLocalStorage` says which call a write through `ownStore()` is from. Any
-// other write by the application's code counts for the deepest call that runs. If such puts go on while
-// the reaction pauses, they have another source, and the chain is dissolved.
+// With `nodejs_compat`, `AsyncLocalStorage` identifies the call that made a write through
+// `ownStore()`. Any other write by the application is attributed to the deepest running call. If
+// such puts continue while the reaction is paused, they must have another source, so the chain is
+// dissolved.
 
 import { toText } from '../../client/bytes.js';
 import { putsOf } from '../../client/ttl.js';
@@ -20,15 +23,15 @@ import { PUT, TXN, bytesOf, parseRequest } from './calls.js';
  * @typedef {object} Chain
  * @property {boolean} isOwn whether its writes come through `ownStore()`, or else through `store()`
  * @property {number} puts
- * @property {number} depth that of its deepest call with a counted put
+ * @property {number} depth the depth of its deepest call with a counted put
  * @property {number} pauseMs
  * @property {number} last its newest revision
  * @property {{ key: string, count: number }} [cycle] the first key that has caused its own put
  * @property {boolean} [isWide]
  * @property {boolean} [isDissolved]
- *
- * @typedef {{ chain: Chain, depth: number }} Link the place of a revision in a chain
- * @typedef {{ prefix: string, key: string, link?: Link, next?: Link, endedAt?: number, usesOwn?: boolean }} Call with the places of its change and its writes
+ * @typedef {{ chain: Chain, depth: number }} Link the position of a revision in a chain
+ * @typedef {{ prefix: string, key: string, link?: Link, next?: Link, endedAt?: number, usesOwn?: boolean }} Call
+ *   `link` is the position of its change, and `next` that of its writes
  * @typedef {{ chain: Chain, retryAt: number }} Brake
  */
 
@@ -36,11 +39,17 @@ const [FREE_DEPTH, FREE_PUTS] = [5, 500];
 /** The depth from which cycles are counted, and the longest key that is saved for that. */
 const [CYCLE_DEPTH, KEY_CHARACTERS] = [3, 1024];
 const [PAUSE_MS, PAUSE_MAX_MS] = [50, 60_000];
-/** The time after a call in which a put of its key that it has not awaited may arrive. */
+/**
+ * How long after the end of a call a put of its key is still attributed to it. The call may have
+ * made that put without awaiting it.
+ */
 const UNAWAITED_MS = 20;
-/** The time after a call from which its writes are those of a timer, and begin a new chain. */
+/**
+ * Writes that a call causes this long after its end are taken to come from a timer, and begin a new
+ * chain.
+ */
 const TIMER_MS = 500;
-/** The revisions whose places are kept for a reaction that lags. */
+/** The most links that are kept for a reaction that lags behind. */
 const LINKS_MAX = 50_000;
 
 /** @param {Call | undefined} call */
@@ -49,7 +58,13 @@ const depthOf = (call) => (call?.link && !call.link.chain.isDissolved ? call.lin
 /** @param {Call} call */
 const msSinceEnd = ({ endedAt = Date.now() }) => Date.now() - endedAt;
 
-/** Notes that a call has put the key of its change. @param {Call} call @param {boolean} isOwn */
+/**
+ * Records that a call has put the same key that triggered it. Marks the chain as wide if that
+ * happens more often than the chain is deep.
+ *
+ * @param {Call} call
+ * @param {boolean} isOwn
+ */
 function countCycle({ key, link }, isOwn) {
   if (link?.chain.isOwn !== isOwn || link.depth < CYCLE_DEPTH || key.length > KEY_CHARACTERS)
     return;
@@ -70,17 +85,38 @@ function newAsyncContext() {
 export class Chains {
   #context = newAsyncContext();
   #prefixes;
-  /** @type {Map<number, Link>} By revision, the oldest first. */
+  /**
+   * The link of each revision, the oldest first.
+   *
+   * @type {Map<number, Link>}
+   */
   #links = new Map();
-  /** @type {Array<Link & { until: number }>} Stand for the links from before the store has slept. */
+  /**
+   * Substitutes for the links that were lost when the store hibernated. Each covers the revisions
+   * up to `until`.
+   *
+   * @type {Array<Link & { until: number }>}
+   */
   #saved = [];
-  /** @type {Map<string, Brake>} By the prefix of a reaction. */
+  /**
+   * The pause of each throttled reaction, by its prefix.
+   *
+   * @type {Map<string, Brake>}
+   */
   #brakes = new Map();
   /** @type {Set<Call>} */
   #calls = new Set();
-  /** @type {Map<string, Call>} The last call of each reaction, by its prefix. */
+  /**
+   * The last call of each reaction, by its prefix.
+   *
+   * @type {Map<string, Call>}
+   */
   #ended = new Map();
-  /** @type {Promise<unknown> | undefined} The last write that may get a link. */
+  /**
+   * Settles when the last traced write has been linked to its chain.
+   *
+   * @type {Promise<unknown> | undefined}
+   */
   #linking;
 
   /** @param {Array<[string, Brake | undefined]>} reactions their prefixes and saved brakes */
@@ -94,9 +130,13 @@ export class Chains {
     }
   }
 
-  /** The pause that a reaction has to make before its next call. @param {string} prefix */
+  /**
+   * The pause that a reaction has to make before its next call.
+   *
+   * @param {string} prefix
+   */
   async brakeOf(prefix) {
-    // An event can overtake the answer to its write.
+    // Wait for the last write to be linked, because its event can arrive before its answer.
     await this.#linking;
     const brake = this.#brakes.get(prefix);
     if (!brake || brake.retryAt <= Date.now()) return undefined;
@@ -104,7 +144,13 @@ export class Chains {
     return brake;
   }
 
-  /** Notes a call of a reaction. It has to run `within`, and to note its `end`. @param {string} prefix @param {{ key: string, revision: number }} change */
+  /**
+   * Records the start of a reaction's call. The caller must run the reaction inside `within`, and
+   * call `end` afterwards.
+   *
+   * @param {string} prefix
+   * @param {{ key: string, revision: number }} change
+   */
   begin(prefix, { key, revision }) {
     const link = this.#links.get(revision) ?? this.#saved.find(({ until }) => revision <= until);
     /** @type {Call} */
@@ -122,7 +168,8 @@ export class Chains {
   }
 
   /**
-   * Notes the arrival of a write. Returns the function that follows it to its answer, if that matters.
+   * Finds the calls that may have made a write which has just arrived. Returns a function that
+   * links the write to a chain once it is answered, or undefined if it cannot affect any chain.
    *
    * @param {import('./writes.js').Writer} writer
    * @param {string} path
@@ -150,7 +197,7 @@ export class Chains {
         if (call && (fed.length > 0 || hasDeleted(response)))
           this.#extend(call, isOwn, Number(response.header.revision), fed.length > 0);
       });
-      // The writer gets the error.
+      // Ignore errors here, because the writer receives them.
       this.#linking = linked.catch(() => {});
     };
   }
@@ -163,9 +210,14 @@ export class Chains {
     }
   }
 
-  /** The calls that a write may be from, which arrives now. @param {boolean} isOwn */
+  /**
+   * The calls that may have made a write which arrives now.
+   *
+   * @param {boolean} isOwn
+   */
   #sources(isOwn) {
-    // After a call has written through `ownStore()`, a write through `store()` is a Worker's response.
+    // A call that uses `ownStore()` is assumed not to use `store()` as well. Such a write then
+    // comes from a Worker that is responding to the change.
     if (!isOwn) return [...this.#calls].filter(({ usesOwn }) => !usesOwn);
     if (!this.#context) return [...this.#calls];
     const call = this.#context.getStore();

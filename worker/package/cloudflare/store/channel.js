@@ -1,8 +1,9 @@
-// The task of a socket that carries all calls, watches and presences of one client, and runs them in
-// order. client/protocol.js has the protocol.
+// Serves a socket that carries all calls, watches and presences of one client, and runs its
+// requests in order. client/protocol.js describes the protocol.
 //
-// The attachment has the presences, and the watches if they fit. Otherwise the client is asked for its
-// watches after waking. Their revisions are saved only now and then: a client skips events that it has.
+// To survive hibernation, the socket's attachment holds the presences, and the watches if they fit.
+// If they do not, the store asks the client to send its watches again after waking. Their revisions
+// are saved only occasionally, which is safe because a client skips events that it already has.
 
 import { isKind } from '../../client/error-kinds.js';
 import { CARRIED, DEADLINE_MS, IDEMPOTENT, RECEIPT_MS, WINDOW } from '../../client/protocol.js';
@@ -21,25 +22,33 @@ import { uploads } from './uploads.js';
  * @typedef {import('./calls.js').Answer} Answer
  * @typedef {import('./presence.js').State} PresenceState
  * @typedef {{ id: number, path: string, body: string, until: number, acked: number, paced?: boolean, cancel?: number }} Request
- *
  * @typedef {object} State
  * @property {string} session
  * @property {boolean} [pieces]
- * @property {Array<[id: number, create: string, next: number]>} [watches] none if they do not fit
+ * @property {Array<[id: number, create: string, next: number]>} [watches] missing if they do not
+ *   fit into the attachment
  * @property {Array<[id: number, PresenceState]>} presences
  */
 
-/** The room in an attachment for the caller, the watches and the presences, and what each of these adds. */
+/**
+ * The space in an attachment for the caller, the watches and the presences, and the overhead of
+ * each entry.
+ */
 const [STATE_BYTES, ENTRY_BYTES] = [15 * 1024, 48];
 const WATCH_BYTES_MAX = 512 * 1024;
 const CREATE = ['key', 'range_end', 'filters', 'prev_kv'];
-/** The characters from which a message does not wait for further answers and events. */
+/**
+ * Once the outbox has this many characters, it is sent without waiting for further answers and
+ * events.
+ */
 const MESSAGE_BYTES = 32 * 1024;
-/** The pause of a request that waits for its client to read. */
+/** The polling interval of a request that waits until its client has read earlier messages. */
 const DRAIN_POLL_MS = 20;
-/** The time that a request still gets if its deadline has passed on a slow line. */
+/**
+ * The extra time for a request whose deadline passed while it was arriving over a slow connection.
+ */
 const GRACE_MS = 5000;
-/** The requests after which other clients get a turn. */
+/** After this many requests, the channel yields so that other clients get a turn. */
 const TURN_REQUESTS = 50;
 const REPLACED = { code: Code.Unavailable, text: 'kvorum: this client has a newer socket' };
 
@@ -60,7 +69,7 @@ function requestsOf(text) {
 }
 
 export class Channel {
-  /** The size of the requests of its watches. */
+  /** The total size of the requests of this channel's watches. */
   bytes = 0;
   #connection;
   #running;
@@ -74,7 +83,10 @@ export class Channel {
   #outbox = '';
   #served = 0;
   #hasChanged = false;
-  /** The revision up to which the client and the attachment know that all watches are complete. */
+  /**
+   * The revision up to which all watches are complete, as last reported to the client and saved in
+   * the attachment.
+   */
   #reported = 0;
 
   /** @param {import('./sockets.js').Connection} connection @param {State} [state] */
@@ -97,7 +109,8 @@ export class Channel {
       }
       if (++this.#served % TURN_REQUESTS === 0) await this.#running.loop.nextStep();
       if (connection.isClosed) break;
-      // A request may have waited behind others, and no further message may come to resume its steps.
+      // Count each request as an event, which resumes paused steps. It may have been queued behind
+      // others, and no further message may arrive to resume them.
       this.#running.steps.onEvent();
       await this.#serve(request, this.#session).catch((error) => {
         if (error.code === Code.Unauthenticated) throw error;
@@ -110,7 +123,8 @@ export class Channel {
   resume() {
     const { session, watches, presences } = /** @type {State} */ (this.#saved);
     this.#saved = undefined;
-    // A store that slept before its first write has begun another history.
+    // The session's name may have changed: a store that hibernated before its first write was never
+    // saved, and has begun a new history.
     const name = this.#running.receipts.inThisHistory(session);
     this.#begin(name);
     if (name !== session) this.#change(JSON.stringify({ session: name }));
@@ -120,7 +134,12 @@ export class Channel {
     if (!watches) this.#change('{"rewatch":true}');
   }
 
-  /** A client that reads slowly leaves its feeds, and later reads on from the history. @param {boolean} isHeld */
+  /**
+   * Applies back-pressure. The watchers of a slow client leave their feeds, and later catch up from
+   * the history.
+   *
+   * @param {boolean} isHeld
+   */
   hold(isHeld) {
     const { feeds } = this.#running.sockets;
     for (const watcher of this.#watchers.values()) {
@@ -134,7 +153,7 @@ export class Channel {
     if (sessions.get(this.#session?.name) === this.#connection)
       sessions.delete(this.#session?.name);
     for (const id of [...this.#watchers.keys(), ...this.#presences.keys()]) this.#cancel(id);
-    // The socket has closed while the store slept.
+    // If the socket closed during hibernation, its presences are only in the saved state.
     for (const [, { key }] of this.#saved?.presences ?? [])
       this.#running.presences.registry.onSocketClose(key);
   }
@@ -145,19 +164,26 @@ export class Channel {
 
   /** @param {number} revision */
   lags(revision) {
-    // A flush that is planned reports all that is complete.
+    // A flush that is already scheduled will report all complete revisions.
     const reported = this.#hasChanged ? this.#complete : this.#reported;
     return this.#watchers.size > 0 && reported < revision;
   }
 
-  /** The member's answers are reported with the next message. @param {number} revision */
+  /**
+   * Requests progress for all watches. The results go to the client with the next message.
+   *
+   * @param {number} revision
+   */
   requestProgress(revision) {
     for (const watcher of this.#watchers.values())
       this.#running.sockets.feeds.requestProgress(watcher, revision);
     this.#change();
   }
 
-  /** Sends what has gathered, and then saves the state that counts on it. */
+  /**
+   * Sends the outbox, and then saves the state. In that order, the saved revisions never include
+   * events that were not sent.
+   */
   flush() {
     const isChanged = this.#hasChanged && this.#session;
     const complete = isChanged ? this.#complete : Infinity;
@@ -190,7 +216,9 @@ export class Channel {
     return [...this.#presences].flatMap(([id, { state }]) => (state ? [[id, state]] : []));
   }
 
-  /** The free bytes of the attachment, without the watches. A character may take two. */
+  /**
+   * The bytes of the attachment that are left for watches. It counts two bytes for each character.
+   */
   get #room() {
     return STATE_BYTES - 2 * JSON.stringify([this.#connection.caller, this.#present]).length;
   }
@@ -227,7 +255,12 @@ export class Channel {
     );
   }
 
-  /** Closes the session's earlier socket, in which copies of its writes may still wait. @param {string} name */
+  /**
+   * Starts a session on this socket. Closes the session's previous socket, where duplicates of its
+   * writes may still be queued.
+   *
+   * @param {string} name
+   */
   #begin(name) {
     const { sessions } = this.#running.sockets;
     this.#session = { name, unsaved: [] };
@@ -239,7 +272,8 @@ export class Channel {
   async #serve(request, session) {
     const { id, path, body, cancel } = request;
     if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
-    // After an error in place of the greeting, such a client would go on by HTTP without a word.
+    // Refuse each request of an old client, and not its greeting. After a refused greeting it would
+    // silently fall back to HTTP.
     if (!this.#connection.takesPieces) {
       throw new EtcdError(
         Code.FailedPrecondition,
@@ -257,7 +291,8 @@ export class Channel {
     if (!CARRIED.test(path))
       throw new EtcdError(Code.Unimplemented, 'kvorum: the socket does not carry this call');
     if (![request.until, request.acked].every(Number.isSafeInteger)) throw malformed();
-    // A request is not late because the line is slow.
+    // Extend the deadline of a request that was already arriving when it passed, so that a slow
+    // connection does not fail it.
     const wasUnderWay = request.until >= this.#connection.progressSince;
     const until = Math.max(request.until, wasUnderWay ? Date.now() + GRACE_MS : 0);
     const call = async () => {
@@ -270,7 +305,14 @@ export class Channel {
     return this.#finish(id, await this.#paced(request, once));
   }
 
-  /** Lets a request wait for the rate of its token, if it has asked for that. @template T @param {Request} request @param {() => Promise<T>} attempt */
+  /**
+   * Runs a request. If it is `paced` and exceeds its token's rate limit, it waits and retries
+   * instead of failing.
+   *
+   * @template T
+   * @param {Request} request
+   * @param {() => Promise<T>} attempt
+   */
   async #paced({ paced }, attempt) {
     const connection = this.#connection;
     for (const deadline = Date.now() + DEADLINE_MS; ;) {
@@ -278,7 +320,7 @@ export class Channel {
         return await attempt();
       } catch (error) {
         if (!paced || !isKind(error, 'RateLimited') || Date.now() > deadline) throw error;
-        // The other sockets of the token's holder get their turns, too.
+        // Add jitter, so that other sockets that share the rate limit also get their turn.
         const ms = this.#running.rates.waitMs(connection.caller.limits);
         await sleep(ms + DRAIN_POLL_MS * Math.random(), REAL_TIME);
         if (connection.isClosed) throw error;
@@ -286,7 +328,12 @@ export class Channel {
     }
   }
 
-  /** Resolves when the member has answered. @param {number} id @param {string} body */
+  /**
+   * Creates a watch. Resolves when the member has answered.
+   *
+   * @param {number} id
+   * @param {string} body
+   */
   #watch(id, body) {
     const given = fieldOf(parseRequest(body), 'create_request') ?? {};
     const create = JSON.stringify(
@@ -305,7 +352,13 @@ export class Channel {
     );
   }
 
-  /** @param {number} id @param {string} create @param {number} next @param {(value?: unknown) => void} [answered] none after waking */
+  /**
+   * @param {number} id
+   * @param {string} create
+   * @param {number} next
+   * @param {(value?: unknown) => void} [answered] missing for a watch that is resumed after
+   *   hibernation
+   */
   #addWatcher(id, create, next, answered) {
     const { sockets } = this.#running;
     const start = `{"id":${id},"answer":`;
@@ -330,7 +383,12 @@ export class Channel {
     sockets.feeds.add(watcher, this.#connection.caller.user, !watcher.isCreated);
   }
 
-  /** Gives a presence its part of the socket. @param {number} id @param {PresenceState} [state] */
+  /**
+   * Adds a presence, with an adapter through which it uses this socket as if it were its own.
+   *
+   * @param {number} id
+   * @param {PresenceState} [state]
+   */
   #addPresence(id, state) {
     const connection = this.#connection;
     const isListed = () => this.#presences.get(id) === entry;
@@ -354,7 +412,12 @@ export class Channel {
     return entry.task;
   }
 
-  /** Sends the last answer to a request. @param {number} id @param {Answer} answer */
+  /**
+   * Sends the last answer to a request.
+   *
+   * @param {number} id
+   * @param {Answer} answer
+   */
   #finish(id, { code, text }) {
     this.#cancel(id);
     const outcome =
@@ -375,7 +438,11 @@ export class Channel {
     this.#change();
   }
 
-  /** Notes that the attachment is out of date. @param {string} [item] what the client is told of it */
+  /**
+   * Marks the attachment as out of date, and schedules a flush.
+   *
+   * @param {string} [item] a message about the change for the client
+   */
   #change(item) {
     this.#hasChanged = true;
     if (item) this.#push(item);

@@ -1,6 +1,6 @@
-// The moment between the class fields of a subclass and the first use of its alarm. Fields are defined
-// after the constructor of `Store`, and workerd keeps the handlers that it finds right after the last
-// constructor. It reads `fetch` before `alarm`.
+// Runs code after a subclass has defined its class fields, but before its alarm is first used.
+// Fields are defined only after the constructor of `Store` has returned, and workerd reads the
+// handlers right after the last constructor, `fetch` before `alarm`. So that read is intercepted.
 
 /**
  * Calls `then` once: before a handler or a method for alarms is read, or after one is assigned.
@@ -19,11 +19,17 @@ export function afterClassFields(object, storage, then) {
     for (const remove of removals.splice(0)) remove();
     then();
   }
-  // A test runner constructs the object itself.
+  // The fallback for a test runner, which constructs the object without reading its handlers.
   Promise.resolve().then(finish);
 }
 
-/** Reports the use of a property. Returns the function that ends this. @param {any} target @param {string} name @param {() => void} onUse */
+/**
+ * Calls `onUse` when a property is read or assigned. Returns a function that restores the property.
+ *
+ * @param {any} target
+ * @param {string} name
+ * @param {() => void} onUse
+ */
 function intercept(target, name, onUse) {
   const original = Object.getOwnPropertyDescriptor(target, name);
   function remove() {

@@ -84,7 +84,7 @@ class StoreClient extends Client {
   async restore(file, options = {}) {
     checkBackup(file);
     const more = replacing(checkOptions('restore', options, { force: FLAG }));
-    // RPC carries only streams of bytes.
+    // Convert the file to a byte stream, the only kind of stream that RPC can carry.
     const pieces = streamOf(/** @type {any} */ (new Response(file).body).values());
     return resultOf(await this.#remote.write(HISTORY, 'kvorumRestore', [pieces], more));
   }
@@ -128,7 +128,12 @@ class StoreClient extends Client {
     );
   }
 
-  /** A revision that is not uploaded would be taken from an earlier history. @param {string} name */
+  /**
+   * Uploads the source store's pending changes before a restore by revision. If that revision were
+   * not in the archive, the restore would take it from an earlier history.
+   *
+   * @param {string} name
+   */
   async #archiveSource(name) {
     const remote = name === this.#name ? this.#remote : this.#remote.sibling(name);
     const { code, text } = await remote.call('kvorumArchive', [true, name === this.#name]);
@@ -144,11 +149,16 @@ class StoreClient extends Client {
   }
 }
 
-/** What `Remote.write` passes on to the object. @param {ReplaceOptions} options */
+/**
+ * What `Remote.write` passes on to the object.
+ *
+ * @param {ReplaceOptions} options
+ */
 const replacing = ({ force }) => ({ options: { force } });
 
 /**
- * A stream whose length the runtime knows, as R2 demands. It fails if a piece does.
+ * Returns the pieces as a stream of known length, which R2 requires. The stream fails if a piece
+ * does.
  *
  * @param {ReturnType<typeof blobs>} pieces
  * @param {AbortSignal} [signal]
@@ -162,7 +172,7 @@ async function withLength(pieces, signal) {
     first.value.blob.length + first.value.remaining,
   );
   const writer = writable.getWriter();
-  // The reader gets the error.
+  // Ignore the error here, because the stream's reader receives it.
   writer.closed.catch(() => {});
   const copy = async () => {
     await abortable(writer.write(first.value.blob), signal);

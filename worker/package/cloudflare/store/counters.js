@@ -1,5 +1,6 @@
-// Increments in a store. It runs the client's loop beside its data, as the caller, and for each key one
-// at a time. So an increment obeys tokens and users as its reads and writes would.
+// Runs increments inside a store. It uses the client's compare-and-swap loop, one increment at a
+// time for each key. The loop runs as the caller, so tokens and users restrict an increment just as
+// they would its reads and writes.
 
 import { toBase64 } from '../../client/bytes.js';
 import { INCREMENT, add, checkIncrement } from '../../client/counter.js';
@@ -8,9 +9,9 @@ import { REAL_TIME } from '../../client/time.js';
 import { Turns } from './turns.js';
 import { bytesOf, resultOf } from './calls.js';
 
-/** The increments that wait in a store. */
+/** The most increments that may be queued in a store. */
 const WAITING_MAX = 10_000;
-/** The time after which an increment gives way to plain writes that keep changing its key. */
+/** An increment fails after this long if plain writes keep changing its key. */
 const TIMEOUT_MS = 30_000;
 
 const tooBusy = () =>
@@ -29,7 +30,7 @@ export class Counters {
   async increment(caller, request) {
     const running = this.#running;
     const wanted = checkIncrement(toBase64(bytesOf(request.key)), request);
-    // For its token the increment is one write, however many requests it takes.
+    // Charge the token's rate limit once for the increment, however many requests it takes.
     await running.admit(caller, '/v3/kv/put', JSON.stringify({ key: wanted.key }));
     const inner = { ...caller, limits: caller.limits && { valueBytes: caller.limits.valueBytes } };
     const deadline = Date.now() + TIMEOUT_MS;

@@ -1,4 +1,5 @@
-// What a request may change, as the member's module reads it: see crates/etcd/callers/src/effect.rs.
+// Determines what a request may change. The member's wasm module parses it: see
+// crates/etcd/callers/src/effect.rs.
 
 import { INCREMENT } from '../../client/counter.js';
 import { Effect } from '../../generated/constants.js';
@@ -7,16 +8,17 @@ import { TXN } from './calls.js';
 
 /** @typedef {import('../../generated/kvorum_worker.js').Exports} Wasm */
 
-/** Several steps of a call ask about the same request. */
+/** The last result, cached because several steps of a call check the same request. */
 let last = { path: '', request: '', effect: Effect.Read };
 
 /** @param {Wasm} wasm @param {string} path @param {string} body */
 export function effectOf(wasm, path, body) {
-  // The path decides for all other requests, which need not be copied into the module.
+  // Only a transaction's effect depends on its body. Other bodies need not be copied into the
+  // module.
   const request = path.endsWith('/txn') ? String(body) : '';
   if (path === last.path && request === last.request) return last.effect;
   if (isBroken(wasm)) return Effect.Put;
-  // A kill or a panic leaves the flag set, and so marks the instance as broken.
+  // If the call is killed or panics, the flag stays set, which marks the instance as broken.
   wasm.isInCall = true;
   last = { path, request, effect: wasm.effectOf(path, request) };
   wasm.isInCall = false;
@@ -27,9 +29,15 @@ export function effectOf(wasm, path, body) {
 export const changesKeys = (wasm, path, body) =>
   [Effect.Deletion, Effect.Put].includes(effectOf(wasm, path, body));
 
-/** Whether a call may change what a backup holds. @param {Wasm} wasm @param {string} path @param {string} body */
+/**
+ * Whether a call may change what a backup holds.
+ *
+ * @param {Wasm} wasm
+ * @param {string} path
+ * @param {string} body
+ */
 export const isWrite = (wasm, path, body) =>
   changesKeys(wasm, path, body) ||
   effectOf(wasm, path, body) === Effect.Change ||
-  // An increment is a field that only the store reads.
+  // The module does not know the field of an increment, and takes such a transaction for a read.
   (path === TXN && body.includes(INCREMENT));

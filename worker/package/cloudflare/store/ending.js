@@ -1,5 +1,5 @@
-// Holds writes back from the call of a restore or a deletion until its effect, so that the store
-// acknowledges none that it is about to drop.
+// Blocks writes from the moment a restore or a deletion is called until it takes effect, so that
+// the store never acknowledges a write that it is about to discard.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { settlesWithin } from '../object/timeout.js';
@@ -7,7 +7,11 @@ import { settlesWithin } from '../object/timeout.js';
 const WAIT_MS = 15_000;
 
 export class Ending {
-  /** @type {Promise<unknown> | undefined} Resolves when those that were called so far have ended. */
+  /**
+   * Resolves when all restores and deletions called so far have ended. Undefined if there are none.
+   *
+   * @type {Promise<unknown> | undefined}
+   */
   pending;
 
   /** Begins to hold writes. Returns the function that releases them. */

@@ -1,15 +1,18 @@
-// The revisions at which leases have expired, for as long as a reaction has not seen them. etcd's
-// events do not tell an expiry from a deletion.
+// Records the revisions at which leases expired, until all reactions have handled them. etcd's
+// events do not distinguish an expiry from a deletion.
 //
-// Each run of such revisions is a row of `kvorum_store`, so that a restore drops it. Its id is the last
-// revision negated, and its record the first one.
+// Each run of such revisions is a row of `kvorum_store`, so that a restore drops it. The row's `id`
+// is the last revision negated, and its `record` is the first revision.
 
 export class Expiries {
   #sql;
   /** The last revision of the newest row, or 0 if there is no row. */
   #newest = 0;
 
-  /** @param {ObjectState} ctx @param {boolean} exists whether the store has its table */
+  /**
+   * @param {ObjectState} ctx
+   * @param {boolean} exists whether the store has its table
+   */
   constructor(ctx, exists) {
     this.#sql = ctx.storage.sql;
     if (!exists) return;
@@ -19,7 +22,7 @@ export class Expiries {
 
   /** @param {number} first @param {number} last */
   add(first, last) {
-    // The replay of the log reports expiries again.
+    // Skip known revisions: replaying the log at a start reports their expiries again.
     if (last <= this.#newest) return;
     const record = `${Math.max(first, this.#newest + 1)}`;
     this.#sql.exec('INSERT INTO kvorum_store VALUES (?, ?)', -last, record);

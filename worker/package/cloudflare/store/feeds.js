@@ -1,8 +1,9 @@
-// The member's watches for the sockets of channel.js. All pages of a room watch the same keys, so they
-// share one watch, a feed, and each event is encoded once.
+// Shares the member's watches among the sockets of channel.js. Many clients usually watch the same
+// keys, so they share one watch, called a *feed*, and each event is encoded only once.
 //
-// A new watcher gets a feed of its own, so that the member checks its rights and sends its history. Two
-// feeds of the same request merge when neither has sent an event that the other one still owes.
+// A new watcher gets a feed of its own, so that the member checks its rights and sends its history.
+// Two feeds with the same request merge once neither has sent an event that the other has yet to
+// send.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { WATCH } from './calls.js';
@@ -10,32 +11,41 @@ import { WATCH } from './calls.js';
 /**
  * @typedef {object} Watcher
  * @property {string} create its request, without ID and revision
- * @property {number} next the first revision that it lacks, while it has no feed; 0 for "from now on"
+ * @property {number} next the first revision that it lacks, while it has no feed; 0 for "from now
+ *   on"
  * @property {Feed} [feed]
  * @property {(text: string) => void} onAnswer
  * @property {(last: import('./calls.js').Answer) => void} end
- *
  * @typedef {object} Feed
  * @property {string} name
  * @property {Set<Watcher>} watchers
  * @property {Watcher} [creator] the new watcher that has asked for exactly this watch
- * @property {number} from it has sent no event from this revision on, …
- * @property {number} next … and all events before this one
+ * @property {number} from the feed has sent no event of this or a later revision
+ * @property {number} next the feed has sent all events before this revision
  * @property {number} [askedAt] the time of its last progress request
  * @property {ReturnType<import('../object/services.js').Services['open']>} stream
  */
 
-/** The feeds of a store. Each has a session in the member. */
+/** The most feeds in a store. They are limited because each needs a session in the member. */
 const FEEDS_MAX = 10_000;
 /** The least time between two progress requests for a feed. */
 const PROGRESS_MS = 500;
 const ENDED = { code: Code.Unavailable, text: 'kvorum: a shared watch has ended; watch again' };
 
 export class Feeds {
-  /** @type {string | undefined} That of the member's answers. Events are sent without their header. */
+  /**
+   * The cluster ID in the member's answers. It is kept here because events are sent without their
+   * header.
+   *
+   * @type {string | undefined}
+   */
   clusterId;
   #running;
-  /** @type {Map<string, Feed>} By name, the feed that others may join. */
+  /**
+   * By name, the feed that others may join.
+   *
+   * @type {Map<string, Feed>}
+   */
   #shared = new Map();
   #count = 0;
 
@@ -44,7 +54,11 @@ export class Feeds {
     this.#running = running;
   }
 
-  /** @param {Watcher} watcher @param {string | undefined} user @param {boolean} isNew whether it waits for `created` */
+  /**
+   * @param {Watcher} watcher
+   * @param {string | undefined} user
+   * @param {boolean} isNew whether it waits for `created`
+   */
   add(watcher, user, isNew) {
     const [name, { next }] = [`${watcher.create} ${user}`, watcher];
     const shared = this.#shared.get(name);
@@ -82,7 +96,10 @@ export class Feeds {
     feed.stream.end();
   }
 
-  /** @param {Watcher} watcher @param {number} revision the store's */
+  /**
+   * @param {Watcher} watcher
+   * @param {number} revision the store's current revision
+   */
   requestProgress({ feed }, revision) {
     if (!feed || feed.next > revision || Date.now() - (feed.askedAt ?? 0) < PROGRESS_MS) return;
     feed.askedAt = Date.now();
@@ -95,7 +112,8 @@ export class Feeds {
       answer.code === 0 ? answer.text : '{"canceled":true}',
     );
     if (canceled) {
-      // The others may be further on than the feed, so each asks for itself.
+      // Only the creator gets the member's error. The other watchers may be ahead of the feed, so
+      // that the error need not apply to them, and each watches again by itself.
       for (const watcher of feed.watchers) watcher.end(watcher === feed.creator ? answer : ENDED);
       return;
     }
@@ -106,7 +124,8 @@ export class Feeds {
     } else if (events) {
       const [text, next] = [JSON.stringify({ events }), Number(events.at(-1).kv.mod_revision) + 1];
       feed.from = feed.next = next;
-      // One watcher's event may fill its socket, and so remove others, which count as having it.
+      // Iterate over a copy. An event may fill a socket and so remove its other watchers from the
+      // feed, but they count as having received the event, and must still get it.
       for (const watcher of [...feed.watchers]) watcher.onAnswer(text);
     } else {
       feed.next = Math.max(feed.next, Number(header.revision) + 1);
@@ -129,7 +148,11 @@ export class Feeds {
   }
 }
 
-/** The first revision that a watcher lacks. @param {Watcher} watcher */
+/**
+ * The first revision that a watcher lacks.
+ *
+ * @param {Watcher} watcher
+ */
 export const nextOf = ({ next, feed }) => Math.max(next, feed?.next ?? 0);
 
 /** @param {Watcher} watcher @param {Feed} feed */

@@ -1,12 +1,12 @@
-// Decides when the sockets of channel.js send what they have gathered. A message costs far more than
-// an event in it, so a busy room gets its events in fewer messages.
+// Decides when the sockets of channel.js send their buffered output. A message costs far more than
+// an event in it, so under load events are batched into fewer messages.
 
 import { sleep } from '../../client/pauses.js';
 import { REAL_TIME } from '../../client/time.js';
 
 /** @typedef {{ flush(): void }} Channel */
 
-/** The rate of messages with events, to all sockets together, above which events wait for each other. */
+/** The rate of messages with events, for all sockets together, above which events are batched. */
 const MESSAGES_PER_MS = 5;
 const PAUSE_MAX_MS = 50;
 
@@ -28,12 +28,20 @@ export class Flushes {
     this.#resident = resident;
   }
 
-  /** Flushes a channel behind the requests that wait. @param {Channel} channel */
+  /**
+   * Flushes a channel after the requests that are already waiting have run.
+   *
+   * @param {Channel} channel
+   */
   soon(channel) {
     this.#plan(this.#withAnswers, channel);
   }
 
-  /** Flushes a channel with the next broadcast. @param {Channel} channel */
+  /**
+   * Flushes a channel with the next broadcast.
+   *
+   * @param {Channel} channel
+   */
   paced(channel) {
     this.#plan(this.#withEvents, channel);
   }

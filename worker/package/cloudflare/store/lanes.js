@@ -1,14 +1,22 @@
-// The order of the writes of a Worker's client. They wait here, because a Worker may keep its client
-// across requests, and one request cannot wait for the call of another.
+// Orders the writes of a Worker's client. They wait here and not in the Worker, because a Worker
+// may use one client for several requests, and one request cannot await a call of another.
 //
-// The writes of one lane (client/session.js) keep their order by themselves. One of another lane waits
-// for all before it.
+// Writes in the same lane (client/session.js) stay in order without waiting. A write in a different
+// lane waits for all earlier ones.
 
 export class Lanes {
-  /** @type {Map<string, { lane: string, start?: Promise<unknown>, end?: Promise<unknown> }>} By client. */
+  /**
+   * The last write of each client.
+   *
+   * @type {Map<string, { lane: string, start?: Promise<unknown>, end?: Promise<unknown> }>}
+   */
   #last = new Map();
 
-  /** @template T @param {{ client: string, lane: string }} sequenceNumber @param {() => Promise<T>} write */
+  /**
+   * @template T
+   * @param {{ client: string, lane: string }} sequenceNumber
+   * @param {() => Promise<T>} write
+   */
   run({ client, lane }, write) {
     const before = this.#last.get(client);
     const start = before?.lane === lane ? before.start : before?.end;

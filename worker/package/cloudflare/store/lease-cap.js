@@ -1,11 +1,15 @@
-// The cap on new keys with a `ttl`. To replace such a key takes a second lease until the put has ended
-// the first. So new keys are refused early, and the leases up to the member's own cap are for that.
+// Limits the number of keys with a `ttl`. Overwriting such a key needs a second lease until the put
+// has ended the first. So new keys are refused below the member's own limit, and the remaining
+// leases are reserved for overwrites.
 
 import { Code } from '../../client/error.js';
 import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { parseRequest } from './calls.js';
 
-/** Below `SLEEPING_TTL_LEASES` in crates/member/node/src/running/writes.rs, which bounds the memory. */
+/**
+ * The number of leases at which new keys are refused. It must be below `SLEEPING_TTL_LEASES` in
+ * crates/member/node/src/running/writes.rs, which bounds the memory.
+ */
 const NEW_KEY_LEASES = 100_000;
 
 const REFUSAL = {
@@ -17,7 +21,7 @@ const REFUSAL = {
 
 export class LeaseCap {
   #running;
-  /** The grants that the member has not answered, and may not have counted. */
+  /** The number of grants in flight, which the member's count may not include yet. */
   #pending = 0;
   #hasAppliedLog = false;
 
@@ -36,7 +40,8 @@ export class LeaseCap {
     const request = body.includes(ENDS_WITH_KEYS) ? parseRequest(body) : {};
     if (request[ENDS_WITH_KEYS] !== true || request[REPLACES] === true) return send();
     if (!this.#hasAppliedLog) {
-      // Unlike a request for the revision, this one waits for no lease that is overdue.
+      // Wait until the member has applied its log, so that its count is right. Unlike a request for
+      // the revision, this call does not also wait for overdue leases to expire.
       const answer = await this.#running.ask('/v3/lease/timetolive', '{}');
       if (answer.code === Code.Unavailable) return answer;
       this.#hasAppliedLog = true;

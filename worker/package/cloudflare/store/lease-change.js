@@ -1,5 +1,5 @@
-// Whether a put makes an existing key end sooner. A rule checks such a put as a deletion too, because
-// nothing checks the end of a lease.
+// Determines whether a put makes an existing key expire sooner. The store's rule checks such a put
+// as a deletion too, because the expiry itself is never checked.
 
 import { Code, EtcdError } from '../../client/error.js';
 
@@ -23,8 +23,9 @@ export async function shortensLife(before, after, timeToLive, grantedForWrite) {
   const next = secondsOf(await timeToLive(after));
   if (next.left < 0) throw new EtcdError(Code.NotFound, 'etcdserver: requested lease not found');
   const last = secondsOf(await timeToLive(before));
-  // The remaining time is in whole seconds, so an equal one may be shorter. That is harmless for a new
-  // lease of the same length, but a series of older ones could use it up.
+  // The remaining time is in whole seconds, so a lease that reports the same time may end sooner.
+  // That is harmless for a fresh lease with at least the same TTL. But a series of puts with older
+  // leases could shorten the key's life step by step.
   const isNew = grantedForWrite?.includes(after) || next.left >= next.granted - NEW_SECONDS;
   return isNew && next.granted >= last.granted ? false : next.left <= last.left;
 }

@@ -9,13 +9,22 @@ import { bytesOf } from './calls.js';
 /** @typedef {import('../index.js').TokenLimits} TokenLimits */
 
 const HOLDER_CHARACTERS = 256;
-/** A key would otherwise carry what a value may not. */
+/**
+ * Under `valueBytes`, keys are limited to this size or to that limit, whichever is larger.
+ * Otherwise a client could put its data into the key.
+ */
 const KEY_BYTES = 4096;
-/** The calls that keep or free something. Writes must not crowd them out, so they have a count of their own. */
+/**
+ * Matches the calls that keep or release leases, locks and presences. They have a rate limit of
+ * their own, so that writes cannot starve them.
+ */
 const UPKEEP = /\/(grant|keepalive|timetolive|revoke|unlock|resign|leave)$/;
-/** Their rate: a put with a `ttl` takes a grant, and perhaps a revocation. */
+/**
+ * The rate limit of those calls: its multiple of the write rate, and its minimum. A put with a
+ * `ttl` needs a grant, and perhaps a revocation.
+ */
 const [UPKEEP_PER_WRITE, UPKEEP_MIN] = [2, 10];
-/** A bucket fills within a second. */
+/** The time in which an empty token bucket refills. */
 const FILL_MS = 1000;
 
 /** @param {string} name @param {number} limit @param {string} excess */
@@ -42,7 +51,11 @@ export function checkLimits(limits, access) {
   return { valueBytes, writesPerSecond, holder };
 }
 
-/** The bytes in a field of base64, which may have line breaks and padding. @param {unknown} field */
+/**
+ * The decoded size of a field in base64, which may have line breaks and padding.
+ *
+ * @param {unknown} field
+ */
 function sizeOf(field = '') {
   if (typeof field !== 'string')
     throw new EtcdError(Code.InvalidArgument, 'a value in the request is not in base64');
@@ -66,7 +79,11 @@ export function checkSize(limits, { key, name, value }) {
 
 /** A token bucket for each holder that has written within the last second. */
 export class Rates {
-  /** @type {Map<string, { left: number, at: number }>} The least recently used first. */
+  /**
+   * The buckets, the least recently used first.
+   *
+   * @type {Map<string, { left: number, at: number }>}
+   */
   #buckets = new Map();
   #registry;
 
@@ -75,7 +92,11 @@ export class Rates {
     this.#registry = registry;
   }
 
-  /** The time until a holder may write again. @param {TokenLimits} [limits] */
+  /**
+   * The time until a holder may write again.
+   *
+   * @param {TokenLimits} [limits]
+   */
   waitMs({ writesPerSecond: rate, holder } = {}) {
     const bucket = this.#buckets.get(`false ${rate} ${holder}`);
     if (!rate || !bucket || bucket.left >= 1) return 0;

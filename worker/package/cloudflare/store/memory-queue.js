@@ -1,10 +1,14 @@
-// The calls of one store that wait for memory. They share one timer, and go on in the order of their
-// arrival: a socket's receipt has only the highest ID, so a write that was overtaken would be dropped.
+// Queues the calls of one store that wait for memory. They share one timer, and resume in the order
+// of their arrival. The order matters because a socket's receipt records only the highest ID, so a
+// write that was overtaken would be dropped as a duplicate.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { REAL_TIME } from '../../client/time.js';
 
-/** The pause between two checks for memory. No object can wake another. */
+/**
+ * The interval of polling for free memory. Polling is needed because one object cannot wake
+ * another.
+ */
 export const POLL_MS = 10;
 
 export class MemoryQueue {
@@ -15,7 +19,7 @@ export class MemoryQueue {
 
   /**
    * @param {number} timeoutMs the time after which a call that still waits is refused
-   * @param {string} users what takes the memory, for the error
+   * @param {string} users names what uses the memory, for the error message
    */
   constructor(timeoutMs, users) {
     this.#timeoutMs = timeoutMs;
@@ -23,7 +27,8 @@ export class MemoryQueue {
   }
 
   /**
-   * Takes memory at the caller's turn. Returns undefined if that is now, and otherwise a promise.
+   * Acquires memory after all earlier callers. Returns undefined if it has done so at once, and
+   * otherwise a promise.
    *
    * @param {() => boolean} tryEnter takes the memory if it is free
    * @returns {Promise<void> | undefined}

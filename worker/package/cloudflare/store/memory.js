@@ -1,36 +1,42 @@
-// Bounds the wasm memory of all stores in an isolate, which has 128 MB with its JavaScript.
+// Bounds the wasm memory of all stores in an isolate, which has 128 MB for wasm and JavaScript
+// together.
 //
 // The platform ends an object without notice, and wasm memory never shrinks. So the isolate keeps a
 // list of members, and *evicts* the least recently used ones: it frees them as if their objects had
-// hibernated. An object that is still there starts its member again at its next event.
+// hibernated. An object that still exists starts its member again at its next event.
 //
 //   heap   up to 16 MiB   all members stay
 //          above that     members at rest are evicted
 //          above 20 MiB   also those with background work, which their alarm resumes; and of the
 //                         stores with calls, one at a time runs
 //
-// A call of `ownStore` never waits. It may come from `blockConcurrencyWhile`, which holds back the timer
-// that would end the wait.
+// A call of `ownStore` never waits. It may come from `blockConcurrencyWhile`, which holds back the
+// timer that would end the wait.
 
 import { currentInstance } from '../object/instances.js';
 import { MemoryQueue } from './memory-queue.js';
 
 const MIB = 1024 * 1024;
 const [RESTING_BYTES, CROWDED_BYTES] = [16 * MIB, 20 * MIB];
-/** The memory of all instances. */
+/** The limit for the memory of all wasm instances together. */
 const CEILING_BYTES = 48 * MIB;
-/** The share of a transfer: its instance, and a few copies of the data, up to a limit. */
+/**
+ * The estimate of a transfer's memory: the size of its instance, the number of copies of the data,
+ * and the cap on their sum.
+ */
 const [INSTANCE_BYTES, DATA_COPIES, TRANSFER_BYTES] = [2 * MIB, 4, 8 * MIB];
-/** What each lease adds to that share, because a transfer holds the list of all of them. */
+/** The memory that each lease adds to a transfer, which holds a list of all leases. */
 const LEASE_BYTES = 84;
-/** Transfers above this size never run beside each other. */
+/** Only one transfer above this size runs at a time. */
 const LARGE_BYTES = 9 * MIB;
 const TRANSFER_KINDS = /** @type {const} */ (['backup', 'restore', 'upload']);
-/** A store that is at work, and silent for this long, has been ended by the platform. */
+/**
+ * A busy store that shows no activity for this long is presumed to have been ended by the platform.
+ */
 const DEAD_MS = 30_000;
-/** The time after which the store that runs in a crowded heap lets another one run. */
+/** While the heap is crowded, only one store runs at a time. This is its time slice. */
 const TURN_MS = 1000;
-/** The time after which a call or a transfer that finds no memory is refused. */
+/** How long a call, and a transfer, wait for memory before they are refused. */
 const [CALL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS] = [10_000, 60_000];
 
 /**
@@ -39,16 +45,25 @@ const [CALL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS] = [10_000, 60_000];
  * @property {() => 'resting' | 'resumable' | 'working' | 'needed'} state `working` has steps that
  *   no alarm would resume, and `needed` serves a page or a transfer
  * @property {() => void} abandon frees it, without any I/O
- * @property {() => void} forgetInstance lets go of a broken instance; its next step fails
+ * @property {() => void} forgetInstance drops its reference to a broken instance; its next step
+ *   fails
  */
 
-/** @type {Map<string, Resident>} By the ids of their objects, the least recently used first. */
+/**
+ * The objects that have a member, by their IDs, the least recently used first.
+ *
+ * @type {Map<string, Resident>}
+ */
 const residents = new Map();
-/** @type {{ resident: Resident, since: number } | undefined} Who runs while the heap is crowded. */
+/**
+ * The store that may run while the heap is crowded, and the start of its time slice.
+ *
+ * @type {{ resident: Resident, since: number } | undefined}
+ */
 let turn;
 /** @type {Set<{ kind: string, bytes: number, resident: Resident }>} */
 const transfers = new Set();
-/** The most that the heap has held between two steps. */
+/** The largest size of the heap that was measured between two steps. */
 let peakBytes = 0;
 
 function heapBytes() {
@@ -58,7 +73,8 @@ function heapBytes() {
 }
 
 /**
- * The memory of the isolate with these transfers, and with the reserve for each kind.
+ * The estimated memory of the isolate if these transfers run. It includes a reserve for one
+ * transfer of each kind.
  *
  * @param {Array<{ kind: string, bytes: number }>} all
  */
@@ -71,7 +87,7 @@ function bytesWith(all) {
   return total;
 }
 
-/** The place of one object in the isolate's memory. */
+/** Accounts for the memory that one object uses in the isolate. */
 export class Resident {
   #id;
   /** @type {Member | undefined} */
@@ -84,17 +100,23 @@ export class Resident {
   /** @param {string} id */
   constructor(id) {
     this.#id = id;
-    // An earlier object with this id has ended. Its member goes before the new one takes memory.
+    // Any earlier object with this ID has ended. Free its member before the new one allocates
+    // memory.
     const earlier = residents.get(id);
     if (earlier) earlier.#evict();
     for (const other of transfers) if (other.resident.#id === id) transfers.delete(other);
   }
 
-  /** Lists the object's member, which has just started. @param {Member} member */
+  /**
+   * Registers the object's member, which has just started.
+   *
+   * @param {Member} member
+   */
   add(member) {
     const earlier = residents.get(this.#id);
     if (earlier) earlier.#evict();
-    // The members of a broken instance would keep it alive.
+    // Members that use another instance use a broken one. Detach them, so that it can be garbage
+    // collected.
     for (const other of residents.values()) {
       if (other.#member?.wasm === member.wasm) continue;
       if (other.#isDead || !other.#isAtWork) other.#evict();
@@ -104,7 +126,11 @@ export class Resident {
     this.touch();
   }
 
-  /** Removes the object's member, which has stopped. @param {Member} member */
+  /**
+   * Removes the object's member, which has stopped.
+   *
+   * @param {Member} member
+   */
   remove(member) {
     if (this.#member !== member) return;
     this.#member = undefined;
@@ -116,7 +142,10 @@ export class Resident {
     return this.#ownCalls > 0;
   }
 
-  /** Makes room for a step of this store. Returns false if it has to wait for another store. */
+  /**
+   * Evicts other members as needed for a step of this store. Returns false if the step has to wait
+   * for another store.
+   */
   mayRun() {
     this.touch();
     this.#evictOthers('resting', RESTING_BYTES);
@@ -141,7 +170,7 @@ export class Resident {
   }
 
   /**
-   * Runs a call of `ownStore`, after making what room there is.
+   * Runs a call of `ownStore`. It evicts other members as needed, but never waits.
    *
    * @template T
    * @param {() => Promise<T>} call
@@ -172,9 +201,10 @@ export class Resident {
   }
 
   /**
-   * Waits for the memory of a transfer, which has instances of its own. There is always room for one
-   * of each kind, because a restore may read a backup. Returns the function that ends the transfer.
-   * The uploads of a store run one after the other, and so share their memory.
+   * Waits until there is memory for a transfer, which has wasm instances of its own. Returns a
+   * function that releases the memory. One transfer of each kind may always run, because a restore
+   * may be reading a backup. The uploads of a store run one after the other, and so share their
+   * memory.
    *
    * @param {typeof TRANSFER_KINDS[number]} kind
    * @param {number} dataBytes the most that it transfers
@@ -207,7 +237,7 @@ export class Resident {
     return Date.now() - this.#usedAt > DEAD_MS;
   }
 
-  /** Notes that the object is alive, and in use. */
+  /** Records that the object is alive, and makes it the most recently used. */
   touch() {
     this.#usedAt = Date.now();
     if (!this.#member) return;

@@ -1,4 +1,5 @@
-// A socket that observes an election. After waking it asks again, and skips the leader that it has told.
+// Serves a socket that observes an election. After hibernation it observes again, and skips the
+// leader that it has already sent.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { OBSERVE, parseRequest } from './calls.js';
@@ -12,7 +13,8 @@ export class Observer {
 
   /**
    * @param {import('./sockets.js').Connection} connection
-   * @param {{ name: string, told?: string }} [state] `told` has the revisions of the last leader's key
+   * @param {{ name: string, told?: string }} [state] `told` identifies the last leader that was
+   *   sent, by the revisions of its key
    */
   constructor(connection, state) {
     this.#connection = connection;

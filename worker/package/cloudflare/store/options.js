@@ -1,4 +1,4 @@
-// The options of a store: from the Worker's variables, and checked.
+// Reads the options of a store from the Worker's variables, and checks them.
 
 import { CHECKED_LATER, FLAG, OBJECT, TEXT } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
@@ -33,7 +33,11 @@ export function optionsOfVariables(env) {
   };
 }
 
-/** Checks the options, and fills in the defaults. @param {StoreOptions} given */
+/**
+ * Checks the options, and fills in the defaults.
+ *
+ * @param {StoreOptions} given
+ */
 export function settingsOf(given) {
   if (given instanceof Promise)
     throw new TypeError('the method options of a Store must not be async');
@@ -68,7 +72,8 @@ export function settingsOf(given) {
 /** @param {StoreOptions} options */
 function functionsOf(options) {
   const { allow, on = {}, onFailure } = options;
-  // A misspelt method must not leave the store without its rule.
+  // Refuse `allow: undefined` too. It may come from a misspelt method name, and would silently
+  // leave the store without its rule.
   if ('allow' in options && typeof allow !== 'function')
     throw new TypeError(`a store's allow is a function, and not ${shown(allow)}`);
   if ('onFailure' in options && typeof onFailure !== 'function')

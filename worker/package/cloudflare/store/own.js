@@ -1,5 +1,5 @@
-// The client of a store within its own object. The object stands in for its stub, so this client takes
-// the paths of any other one, without RPC.
+// The client of a store for use inside its own object. The object takes the place of its stub, so
+// this client runs the same code as any other, but without RPC.
 
 import { LOGIN } from '../../client/known-options.js';
 import { TEXT } from '../../client/option-types.js';

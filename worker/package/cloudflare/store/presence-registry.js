@@ -1,6 +1,6 @@
-// The keys of those who are present, in the table `kvorum_presence`, and the check of their sockets.
-// Neither needs the member. A deployment ends all sockets without an event, so only the table knows
-// who was there.
+// Records the keys of present clients in the table `kvorum_presence`, and checks their sockets.
+// Neither needs the member to run. The table is needed because a deployment closes all sockets
+// without an event.
 //
 //   a socket closes ────────────────────────────────► 10 s ─┐
 //   the check finds a key without a living socket ──► 30 s ─┴─► still none: the key is overdue
@@ -12,24 +12,46 @@ import { checkExpiry, invalidToken, refusal } from './calls.js';
 import { PRESENCE_TABLE, readRenewal, writeRenewal } from './record.js';
 import { closeSocket } from './sockets.js';
 
-/** A page pings every 15 s, and a hidden one every minute. */
+/**
+ * A socket counts as dead after this long without a ping. A page pings every 15 s, but a hidden one
+ * only every minute.
+ */
 const SILENCE_MS = 210_000;
-/** The time for a reconnect after a socket has closed, and after the check has missed one. */
+/**
+ * How long a client has to reconnect before its key is deleted: after its socket has closed, and
+ * after the check has found it missing.
+ */
 const [CLOSED_MS, MISSING_MS] = [10_000, 30_000];
-/** A socket of this age is renewed by the last check before its end, with at most so many others. */
+/**
+ * A socket of at least this age is closed by the last check before it expires, so that its client
+ * opens a new one. One check closes at most `RENEWALS_MAX` of them.
+ */
 const [RENEWABLE_MS, RENEWALS_MAX] = [2 * SILENCE_MS, 20];
 const SILENT = { code: Code.Unavailable, text: 'kvorum: the connection has gone silent' };
 
-/** A time in whole seconds, so that many share an alarm. @param {number} ms */
+/**
+ * Rounds a time up to whole seconds, so that nearby times share one alarm.
+ *
+ * @param {number} ms
+ */
 const rounded = (ms) => Math.ceil(ms / 1000) * 1000;
 
-/** The presences that a socket keeps. @param {import('./sockets.js').Attachment} attachment @returns {import('./presence.js').State[]} */
+/**
+ * The presences that a socket keeps.
+ *
+ * @param {import('./sockets.js').Attachment} attachment
+ * @returns {import('./presence.js').State[]}
+ */
 function presencesOf({ path, state }) {
   if (state && path === CHANNEL) return [...new Map(state.presences).values()];
   return state && path === PRESENT ? [state] : [];
 }
 
-/** The keys that a socket keeps, in base64. @param {WebSocket} socket */
+/**
+ * The keys that a socket keeps, in base64.
+ *
+ * @param {WebSocket} socket
+ */
 export const presentKeys = (socket) =>
   presencesOf(socket.deserializeAttachment()).map(({ key }) => key);
 
@@ -63,7 +85,12 @@ export class PresenceRegistry {
     return !this.isEmpty && this.#run(query, key).length > 0;
   }
 
-  /** Lists a key, or ends its leaving. Returns whether it is new. @param {string} key @param {number} [expires] */
+  /**
+   * Registers a key, or cancels its pending removal. Returns whether the key is new.
+   *
+   * @param {string} key
+   * @param {number} [expires]
+   */
   add(key, expires = Infinity) {
     if (this.isEmpty) {
       const columns = '(key TEXT PRIMARY KEY, leaves_at INTEGER) WITHOUT ROWID';
@@ -84,16 +111,26 @@ export class PresenceRegistry {
     if (this.#run(`SELECT 1 FROM ${PRESENCE_TABLE} LIMIT 1`).length === 0) this.#alarm.unshare();
   }
 
-  /** Notes that a socket of this key has closed. Others may still keep it. @param {string} key */
+  /**
+   * Schedules the removal of a key whose socket has closed. The check cancels it if another socket
+   * still keeps the key.
+   *
+   * @param {string} key
+   */
   onSocketClose(key) {
     const at = rounded(Date.now() + CLOSED_MS);
-    // The check may have given the client more time already.
+    // Never move the removal forward: the check may already have given the client more time.
     const update = `UPDATE ${PRESENCE_TABLE} SET leaves_at = max(coalesce(leaves_at, 0), ?) WHERE key = ? RETURNING leaves_at`;
     const [row] = this.isEmpty ? [] : this.#run(update, at, key);
     if (row) this.#alarm.ringBy(row.leaves_at);
   }
 
-  /** Some of the keys whose time for a reconnect is over. @param {number} limit @returns {string[]} */
+  /**
+   * Some of the keys whose time for a reconnect is over.
+   *
+   * @param {number} limit
+   * @returns {string[]}
+   */
   overdue(limit) {
     if (this.isEmpty) return [];
     const query = `SELECT key FROM ${PRESENCE_TABLE} WHERE leaves_at <= ? LIMIT ?`;
@@ -111,14 +148,17 @@ export class PresenceRegistry {
       if (at !== row.leaves_at) this.#setLeaving(row.key, at);
       if (at === null) continue;
       hasWork ||= at <= now;
-      // A removal that fails is tried again.
+      // Set an alarm for overdue keys too, in case their removal fails.
       next = Math.min(next, at > now ? at : now + SILENCE_MS);
     }
     this.#alarm.ringBy(rounded(next));
     return hasWork;
   }
 
-  /** Closes the sockets that are silent or whose token has ended. The others live at least `until`. */
+  /**
+   * Closes the sockets that are silent, or whose token has expired. Returns the keys of the others,
+   * and the earliest time at which one of these can time out.
+   */
   #checkSockets() {
     const living = new Set();
     let renewals = 0;
@@ -141,7 +181,8 @@ export class PresenceRegistry {
       }
       for (const { key } of presences) living.add(key);
       until = Math.min(until, silentAt, caller.expires ?? Infinity);
-      // Its keys count as living until its end, so a client that returns in time costs no row.
+      // Close a socket that will soon expire, but count its keys as alive until then. If its client
+      // reconnects in time, no row has to be written.
       const isOld = presences.some(({ heardAt }) => heardAt + RENEWABLE_MS <= Date.now());
       const endsSoon = attachment.path === CHANNEL && caller.expires < Date.now() + SILENCE_MS;
       if (isOld && endsSoon && ++renewals <= RENEWALS_MAX)

@@ -1,7 +1,9 @@
-// Puts and deletes the keys of those who are present. roster.js knows who that is.
+// Puts and deletes the keys of the clients that are present. presence-registry.js tracks which
+// these are.
 //
-// All these keys share one lease, which the store renews twice in its time. So they end by themselves
-// wherever a backup is restored, and a key that somebody has overwritten is not deleted.
+// All these keys share one lease, which the store renews at half of its TTL. So they expire by
+// themselves wherever a backup is restored. The lease also marks them, so that a key which somebody
+// has overwritten is not deleted.
 
 import { toBase64 } from '../../client/bytes.js';
 import { isKind } from '../../client/error-kinds.js';
@@ -17,9 +19,9 @@ import { deletionOf } from './rule.js';
 /** @typedef {Pick<import('./sockets.js').Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or a part of a channel */
 
 const LEASE_SECONDS = 24 * 3600;
-/** A key and an ID must fit into the socket's attachment. */
+/** The limits for the key and the ID of a presence, which must fit into the socket's attachment. */
 const [KEY_BYTES, ID_CHARACTERS] = [4096, 64];
-/** The keys that one transaction deletes. */
+/** The most keys that one transaction deletes. */
 const BATCH = 50;
 const KEY_LOST = { code: Code.Unavailable, text: 'kvorum: the key of this presence was deleted' };
 const REPLACED = {
@@ -27,7 +29,11 @@ const REPLACED = {
   text: 'kvorum: this presence has left, or has a new socket',
 };
 
-/** After this error a client keeps its key by a lease. @param {string} reason */
+/**
+ * The error that makes a client fall back to keeping its key by a lease.
+ *
+ * @param {string} reason
+ */
 export const needsLease = (reason) =>
   new EtcdError(Code.Unimplemented, `kvorum: ${reason}; keep the key by a lease`);
 
@@ -47,14 +53,21 @@ function identityOf({ key, id }) {
   return { key: toBase64(bytes), id };
 }
 
-/** The presences of a store that is awake. Their writes happen one after the other. */
+/** The presences of a running store. Their writes are serialized. */
 export class Presences {
   #running;
   #turns = new Turns();
-  /** @type {Map<string, Set<Presence>>} By key. */
+  /**
+   * The presences that keep each key.
+   *
+   * @type {Map<string, Set<Presence>>}
+   */
   #sockets = new Map();
 
-  /** @param {import('./running.js').Running} running @param {import('./presence-registry.js').PresenceRegistry} registry */
+  /**
+   * @param {import('./running.js').Running} running
+   * @param {import('./presence-registry.js').PresenceRegistry} registry
+   */
   constructor(running, registry) {
     this.#running = running;
     this.registry = registry;
@@ -71,27 +84,32 @@ export class Presences {
     if (this.#sockets.get(key)?.size === 0) this.#sockets.delete(key);
   }
 
-  /** Closes the sockets of one client. @param {{ key: string, id: string }} identity */
+  /**
+   * Closes the sockets of one client.
+   *
+   * @param {{ key: string, id: string }} identity
+   */
   dismiss({ key, id }) {
     for (const presence of this.#sockets.get(key) ?? []) if (presence.id === id) presence.dismiss();
   }
 
   /**
-   * Puts a key. Returns the revision at which it is there.
+   * Puts the key of a presence. Returns a revision at which the key exists.
    *
    * @param {{ key: string, value: unknown }} put
-   * @param {boolean} resumes whether a key that is there stays as it is
+   * @param {boolean} resumes whether to leave an existing key unchanged
    * @param {Caller} caller
    */
   arrive({ key, value }, resumes, caller) {
     return this.#inTurn(async () => {
       await this.#revokeIfEmpty();
-      // The row comes first, so that no crash leaves a key that nobody checks.
+      // Register the key before putting it, so that a crash cannot leave a key that is never
+      // cleaned up.
       const isNew = this.registry.add(key, caller.expires);
       const put = [{ request_put: { key, value, lease: LEASE } }];
       const txn = resumes ? { compare: [isMissing(key)], success: put } : { success: put };
       try {
-        // A read writes no row, unlike a transaction that changes nothing.
+        // Try a read first. Even a transaction that changes nothing writes a row, which is billed.
         const found =
           resumes && !isNew && (await this.#call('kv/range', { key, count_only: true }));
         if (Number(found?.count) > 0) return Number(found.header.revision);
@@ -103,7 +121,12 @@ export class Presences {
     });
   }
 
-  /** Answers `LEAVE`: deletes the key at once, unless another client keeps it. @param {Caller} caller @param {string} body */
+  /**
+   * Answers `LEAVE`: deletes the key at once, unless another client keeps it.
+   *
+   * @param {Caller} caller
+   * @param {string} body
+   */
   async leave(caller, body) {
     const identity = identityOf(parseRequest(body));
     const { key } = identity;
@@ -117,14 +140,14 @@ export class Presences {
     return { code: 0, text: '{}' };
   }
 
-  /** Does the work that the roster's check has found. */
+  /** Deletes overdue keys and renews the lease, after the registry's check has found that due. */
   async tidy() {
     const deleteSome = async () => {
       const keys = this.registry.overdue(BATCH);
       if (keys.length > 0) await this.#delete(keys);
       return keys.length > 0;
     };
-    // Arrivals come between the batches.
+    // Each batch queues separately, so that arriving clients need not wait for all of them.
     while (await this.#inTurn(deleteSome));
     await this.#inTurn(async () => {
       if (!this.registry.isRenewalDue) return;
@@ -154,7 +177,10 @@ export class Presences {
     this.registry.renewAt(Date.now() + (LEASE_SECONDS * 1000) / 2);
   }
 
-  /** @param {string[]} keys @param {Caller} [caller] none if their sockets have ended */
+  /**
+   * @param {string[]} keys
+   * @param {Caller} [caller] missing if the keys are deleted because their sockets have closed
+   */
   async #delete(keys, caller) {
     const success = keys.map((key) => ({
       request_txn: { compare: [isOurs(key)], success: [deletionOf(key)] },
@@ -166,13 +192,17 @@ export class Presences {
 
   /** @param {string[]} keys */
   async #forget(keys) {
-    // A member that has stopped may belong to the history before a restore.
+    // If the member has stopped, a restore may have replaced the registry, which must then stay as
+    // it is.
     if (!this.#running.host.runs) return;
     this.registry.remove(keys);
     await this.#revokeIfEmpty();
   }
 
-  /** Ends the lease, if there is one. In a store with users it is left to expire. */
+  /**
+   * Revokes the lease if nobody is present. A store with users refuses that, and the lease is then
+   * left to expire.
+   */
   async #revokeIfEmpty() {
     if (!this.registry.isEmpty) return;
     await this.#write('lease/revoke', { ID: LEASE }).catch((error) => {
@@ -190,7 +220,11 @@ export class Presences {
     return resultOf(await this.#running.ask(`/v3/${path}`, JSON.stringify(request)));
   }
 
-  /** @param {string} path @param {object} request @param {Caller} [caller] the one whose write the rule checks */
+  /**
+   * @param {string} path
+   * @param {object} request
+   * @param {Caller} [caller] the one whose write the rule checks
+   */
   async #write(path, request, caller) {
     const writer = { ...caller, user: undefined };
     return resultOf(
@@ -199,13 +233,18 @@ export class Presences {
   }
 }
 
-/** A store that has got users refuses its own requests. @param {EtcdError} error */
+/**
+ * Logs a refusal, and throws any other error. Once authentication is enabled, the member refuses
+ * the store's own requests.
+ *
+ * @param {EtcdError} error
+ */
 function warnIfRefused(error) {
   if (!isKind(error, 'UserEmpty', 'PermissionDenied')) throw error;
   console.warn('kvorum: keys of presence are left to their lease of a day:', error.message);
 }
 
-/** The task of a socket that keeps a key. */
+/** Serves a socket that keeps the key of a presence. */
 export class Presence {
   #connection;
   #all;
@@ -236,14 +275,16 @@ export class Presence {
     const { running, caller } = connection;
     if (this.#hasAsked) throw new EtcdError(Code.InvalidArgument, 'a socket keeps one key');
     this.#hasAsked = true;
-    // Nobody could delete the key later, because a user's token does not last.
+    // An etcd user cannot be present by a socket: its token expires, and the store could then not
+    // delete the key.
     if (caller.user) throw needsLease('a user of a store is not present by a socket');
     if (running.ctx.getWebSocketAutoResponse()?.request !== PING)
       throw needsLease('this store does not notice silence, since its class has an auto-response');
     const request = parseRequest(text);
     const { key, id } = identityOf(request);
     const put = { key, value: request.value };
-    // A socket that resumes may put nothing, and would still keep the key.
+    // Check the rule explicitly, because a resuming socket may skip the put, and would still keep
+    // the key alive.
     await running.writes.check(caller, { request_put: { ...put, lease: LEASE } });
     if (!connection.isOpen) return undefined;
     this.#all.dismiss({ key, id });
@@ -262,14 +303,14 @@ export class Presence {
     this.#watchKey(this.#state.key, 0);
   }
 
-  /** Notes a ping that the platform has not answered by itself. */
+  /** Records a ping that the platform's auto-response has not answered. */
   onPing() {
     if (this.#state) this.#connection.save(Object.assign(this.#state, { heardAt: Date.now() }));
   }
 
   hold() {}
 
-  /** Closes the socket, and leaves the key to the caller. */
+  /** Closes the socket. The caller is responsible for deleting or keeping the key. */
   dismiss() {
     this.#forget();
     this.#connection.close(REPLACED);
@@ -286,7 +327,12 @@ export class Presence {
     this.#watch?.end();
   }
 
-  /** Closes the socket when its key is deleted, so that its client puts it again. @param {string} key @param {number} revision */
+  /**
+   * Closes the socket when its key is deleted, so that its client puts it again.
+   *
+   * @param {string} key
+   * @param {number} revision
+   */
   #watchKey(key, revision) {
     const connection = this.#connection;
     const onAnswer = (/** @type {import('./calls.js').Answer} */ { code, text }) => {

@@ -1,15 +1,18 @@
-// The running calls of an object's reactions. A restore or a deletion ends the history that such a call
-// was told of, so the call must not write into the next one.
+// Tracks the running calls of an object's reactions. A restore or a deletion ends the history whose
+// change such a call is handling, so the call must not write into the next history.
 //
 //   no new calls ──► wait for the running ones, but not for long ──► the history ends ──► new calls
 //   └─ `ownStore` refuses all writes until the running calls have ended
 //
-// The platform does not say which call a write is from, so the refusal is for the whole object.
+// The platform does not reveal which call made a write, so the refusal applies to the whole object.
 
 import { Code } from '../../client/error.js';
 import { settlesWithin } from '../object/timeout.js';
 
-/** The time for which the end of a history waits. A call that itself ends the history uses all of it. */
+/**
+ * How long a restore or a deletion waits for running calls. If one of these calls has started it,
+ * it waits for this whole time.
+ */
 const WAIT_MS = 5000;
 
 export const OUTDATED_CALL = {
@@ -35,7 +38,10 @@ export class ReactionCalls {
     );
   }
 
-  /** @param {Promise<unknown>} result @param {number} deadline the time at which the call is given up */
+  /**
+   * @param {Promise<unknown>} result
+   * @param {number} deadline the time at which the call is given up
+   */
   add(result, deadline) {
     this.#forgetGivenUp();
     const forget = () => this.#running.delete(call);

@@ -1,6 +1,6 @@
-// One reaction of a store that is awake: a watch of its prefix, and the calls of its function.
-//
-// Its cursor is saved after each call. So a kill repeats one change, and misses none.
+// One reaction of a running store: it watches its prefix, and calls its function for each change.
+// The cursor is saved after each call, so if the object is killed, one change is repeated and none
+// is missed.
 
 import { endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { kindOfText, oversizedRevision } from '../../client/error-kinds.js';
@@ -11,18 +11,17 @@ import { changeOf } from './rule.js';
  * @typedef {object} Cursor
  * @property {number} next the first revision that has not been handled completely
  * @property {number} [done] the changes of that revision that have been handled
- * @property {true} [hasGap] is set until the function has heard that it has missed changes
- * @property {number} [gapAt] the revision of the last gap that the function has heard of
- * @property {Failure} [failure] that of the gap if there is one, or else of the next change
+ * @property {true} [hasGap] set until the function has been notified that it has missed changes
+ * @property {number} [gapAt] the revision of the last gap that was reported to the function
+ * @property {Failure} [failure] the failure for the gap if there is one, or else for the next
+ *   change
  * @property {import('./chains.js').Brake} [brake]
- *
  * @typedef {object} Failure
  * @property {number} count
  * @property {number} retryAt
  * @property {string} message
  * @property {string} [isolate] the ID of the isolate in which the call has failed
- * @property {string} [key] that of the change, in base64
- *
+ * @property {string} [key] the key of the change, in base64
  * @typedef {object} Shared what the reactions of a store have in common
  * @property {import('./running.js').Running} running
  * @property {import('./ending.js').Ending} ending
@@ -30,22 +29,24 @@ import { changeOf } from './rule.js';
  * @property {import('./chains.js').Chains} chains
  * @property {import('./expiries.js').Expiries} expiries
  * @property {import('../index.js').StoreOptions['onFailure']} onFailure
- *
  * @typedef {import('./calls.js').Answer} Answer
  * @typedef {import('../index.js').Reaction} Handler
  */
 
-/** No deployment wakes a store, so a mended reaction may have to wait for the longest pause. */
+/**
+ * The first and the longest pause after a failure. A deployment does not wake a store, so a
+ * reaction that was fixed may have to wait for the longest pause.
+ */
 const [PAUSE_MS, PAUSE_MAX_MS] = [1000, 300_000];
-/** The pause of a chain from which it is reported. */
+/** A throttled chain is reported in the store's status once its pause is this long. */
 const REPORTED_MS = 1000;
 /** The longest key that is saved with a failure. */
 const KEY_CHARACTERS = 2048;
 /** The time after which a call counts as failed. */
 const TIMEOUT_MS = 300_000;
-/** The events that may wait in memory before the watch is held. */
+/** The most characters of events that are buffered before the watch is paused. */
 const WAITING_CHARACTERS = 256 * 1024;
-/** The calls in a row after which other events of the object get their turn. */
+/** After this many calls in a row, the reaction yields to the object's other events. */
 const CALLS_IN_A_ROW = 16;
 const MESSAGE_CHARACTERS = 300;
 const KILLED = 'the object ended during the call';
@@ -54,7 +55,10 @@ const ALL = '-1';
 
 /** @type {string | undefined} */
 let isolate;
-/** Each deployment has new isolates. A module gets no random numbers while it is loaded. */
+/**
+ * A random ID of this isolate, by which a new deployment is detected. It is created lazily, because
+ * a module cannot get random numbers while it is loading.
+ */
 const isolateId = () => (isolate ??= crypto.randomUUID());
 
 export class Reaction {
@@ -62,11 +66,23 @@ export class Reaction {
   #shared;
   #handler;
   #save;
-  /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} None during a pause. */
+  /**
+   * The watch of the prefix. Undefined during a pause.
+   *
+   * @type {ReturnType<import('../object/services.js').Services['open']> | undefined}
+   */
   #stream;
-  /** @type {{ end(): unknown } | undefined} During a pause: the watch of the key whose change has failed. */
+  /**
+   * During a pause, the watch of the key whose change has failed.
+   *
+   * @type {{ end(): unknown } | undefined}
+   */
   #failedWatch;
-  /** @type {string | undefined} The key of the change at the cursor, in base64. */
+  /**
+   * The key of the change at the cursor, in base64.
+   *
+   * @type {string | undefined}
+   */
   #key;
   /** @type {Answer[]} */
   #answers = [];
@@ -76,7 +92,7 @@ export class Reaction {
   #calls = 0;
   /** Whether the last call was made with a failure in the saved cursor. */
   #wasSuspect = false;
-  /** The events of the cursor's revision that the watch has delivered. */
+  /** The number of events at the cursor's revision that the watch has delivered. */
   #delivered = 0;
   /** @type {{ controller: AbortController, deadline: number } | undefined} */
   #call;
@@ -99,7 +115,11 @@ export class Reaction {
     return this.#isWorking;
   }
 
-  /** The end of the pause. New code is tried at once, but a call that kills may have ended its isolate. */
+  /**
+   * When the pause ends. In a new isolate the code may have been fixed, so a failure is retried at
+   * once. That does not apply if the object was killed, because the call itself may have ended the
+   * old isolate.
+   */
   get retryAt() {
     const { failure, brake } = this.cursor;
     if (this.#stream) return undefined;
@@ -120,13 +140,17 @@ export class Reaction {
     return `${name} keeps causing itself (over ${puts} puts from one change), and pauses for ${pauseMs / 1000} s after each; let it ignore its own writes`;
   }
 
-  /** Whether it has work that waits for no pause. @param {number} revision the store's */
+  /**
+   * Whether the reaction has unhandled changes, and is not paused.
+   *
+   * @param {number} revision the store's current revision
+   */
   lags(revision) {
     const { next, hasGap = false } = this.cursor;
     return Boolean(this.#stream) && (hasGap || next <= revision);
   }
 
-  /** Begins to watch unless it has to pause, and gives up a call that takes too long. */
+  /** Starts the watch unless the reaction is paused, and aborts a call that has timed out. */
   resume() {
     if (this.#isStopped) return;
     if (this.#call && Date.now() >= this.#call.deadline)
@@ -136,7 +160,7 @@ export class Reaction {
     else this.#watchFailedKey();
   }
 
-  /** Lets the cursor pass the changes of other keys. */
+  /** Requests progress, so that the cursor can advance past changes of other keys. */
   requestProgress() {
     this.#stream?.sayAsHost('{"progress_request":{}}');
   }
@@ -151,7 +175,10 @@ export class Reaction {
     this.#call?.controller.abort(new Error('kvorum: the store has stopped'));
   }
 
-  /** Ends the pause when the key is deleted, as a bad job may be. */
+  /**
+   * Ends the pause early if the key of the failed change is deleted, as when somebody removes a bad
+   * job.
+   */
   #watchFailedKey() {
     const key = this.cursor.failure?.key;
     if (!key || this.#failedWatch) return;
@@ -230,14 +257,18 @@ export class Reaction {
     return this.#handleEvents(response.events ?? [], Boolean(response.fragment));
   }
 
-  /** @param {any[]} events @param {boolean} isFragment whether the last revision may go on */
+  /**
+   * @param {any[]} events
+   * @param {boolean} isFragment whether the last revision may go on
+   */
   async #handleEvents(events, isFragment) {
     for (const [index, { type, kv, prev_kv: before }] of events.entries()) {
       const revision = Number(kv.mod_revision);
       if (revision > this.cursor.next) this.#delivered = 0;
       this.#delivered += 1;
       if (revision === this.cursor.next && this.#delivered <= (this.cursor.done ?? 0)) continue;
-      // A pause holds back no earlier history.
+      // Advance the cursor first, so that a pause does not keep earlier history from being
+      // compacted.
       if (revision > this.cursor.next) this.cursor = { ...this.cursor, next: revision, done: 0 };
       const brake = await this.#shared.chains.brakeOf(this.prefix);
       if (brake) {
@@ -260,7 +291,10 @@ export class Reaction {
     }
   }
 
-  /** Reports a gap before the cursor. It shares its attempts with no change. */
+  /**
+   * Reports missed changes to the function. The gap has its own count of attempts, apart from that
+   * of any change.
+   */
   async #deliverGap() {
     const { next, done, hasGap } = this.cursor;
     if (!hasGap) this.#move({ next, done, hasGap: true });
@@ -271,14 +305,17 @@ export class Reaction {
 
   /** @param {any} change */
   async #deliver(change) {
-    // A write gets its answer first, and a function that writes below its own prefix starves nobody.
+    // Yield regularly, so that a write is answered before its reaction runs, and a function that
+    // writes under its own prefix cannot starve other requests.
     if (this.#calls % CALLS_IN_A_ROW === 0) await this.#running.loop.nextStep();
     this.#checkRunning();
     if (this.#calls === 0) {
-      // A call that kills the object cannot note its failure, and must pause like any other.
+      // Save a failure in advance. A call that kills the object cannot record one afterwards, and
+      // must still be retried with a back-off.
       this.#save({ ...this.cursor, failure: this.#nextFailure(KILLED) });
     }
-    // A kill undoes the moves of the cursor that are not durable, and would count for an earlier change.
+    // Make the cursor durable first. A kill would roll it back, and then be blamed on an earlier
+    // change.
     if (this.#calls === 0 || this.#wasSuspect) await this.#running.ctx.storage.sync();
     this.#wasSuspect = this.#calls === 0 || Boolean(this.cursor.failure);
     const { count = 0, message } = this.cursor.failure ?? {};
@@ -290,10 +327,17 @@ export class Reaction {
     }
   }
 
-  /** Tells the application of a failure. Returns whether it skips the change. @param {any} change @param {unknown} error @param {number} attempt */
+  /**
+   * Reports a failure to `onFailure`. Returns whether the application wants to skip the change.
+   *
+   * @param {any} change
+   * @param {unknown} error
+   * @param {number} attempt
+   */
   async #isSkipped(change, error, attempt) {
     const { onFailure, ending } = this.#shared;
-    // A restore or a deletion refuses the call's writes, which is no fault of the change.
+    // During a restore or a deletion the call's writes are refused. The change is not at fault, so
+    // it must not be skipped.
     if (!onFailure || ending.pending || this.#isStopped) return false;
     const failure = { prefix: this.prefix, change, error, attempt };
     const verdict = await this.#run(change, () => onFailure(failure)).catch((thrown) =>
@@ -303,7 +347,12 @@ export class Reaction {
     return verdict === 'skip';
   }
 
-  /** Calls the application's code. @param {{ key: string, revision: number }} change @param {(signal: AbortSignal) => unknown} call */
+  /**
+   * Calls the application's code.
+   *
+   * @param {{ key: string, revision: number }} change
+   * @param {(signal: AbortSignal) => unknown} call
+   */
   async #run(change, call) {
     const { calls, chains, ending } = this.#shared;
     while (ending.pending) await ending.pending;
@@ -331,7 +380,8 @@ export class Reaction {
 
   /** @param {Cursor} cursor */
   #move(cursor) {
-    // After a restore, the record belongs to another history.
+    // A stopped reaction must not save its cursor: after a restore, the record belongs to another
+    // history.
     this.#checkRunning();
     this.cursor = cursor;
     this.#save(cursor);
@@ -379,5 +429,5 @@ export class Reaction {
 
 const killed = () => Object.assign(new Error(KILLED), { kind: 'ReactionInterrupted' });
 
-/** @param {string | undefined} message that of a stored failure */
+/** @param {string | undefined} message the message of a stored failure */
 const wasKilled = (message) => kindOfText(message) === 'ReactionInterrupted';

@@ -1,11 +1,12 @@
-// The option `on`: the reactions of a store that is awake, their record, and their alarm.
+// The option `on`: the reactions of a running store, their saved cursors, and their alarm.
 //
 //   a change ──► alarm in 5 s ──► wakes the store if it was killed, and saves the cursors
 //                    ▲                │ a reaction still has work
 //                    └────────────────┤
 //                                     ▼ none: no alarm, or that of a pause after a failure
 //
-// The record keeps the cursor of a reaction that a deployment has removed, for a rollback.
+// The cursor of a reaction that a deployment has removed is kept, in case the deployment is rolled
+// back.
 
 import { sleep } from '../../client/pauses.js';
 import { REAL_TIME } from '../../client/time.js';
@@ -15,7 +16,7 @@ import { Reaction } from './reaction.js';
 import { readCursors, readFields, writeCursors } from './record.js';
 
 const [GUARD_MS, RETRY_MS] = [5000, 1000];
-/** The removed reactions whose cursors are kept. */
+/** The most cursors of removed reactions that are kept. */
 const REMOVED_MAX = 16;
 /** The revision of a store that has never changed. */
 const EMPTY = 1;
@@ -27,14 +28,21 @@ export class Reactions {
   #shared;
   /** @type {Promise<void> | undefined} */
   #started;
-  /** @type {Map<string, import('./reaction.js').Cursor>} As they are saved, by prefix. */
+  /**
+   * The saved cursors, by prefix.
+   *
+   * @type {Map<string, import('./reaction.js').Cursor>}
+   */
   #cursors;
   #prefixes;
   /** @type {Reaction[]} */
   #all = [];
   /** @type {number | undefined} */
   #guardAt;
-  /** The checks under way. Until they end, an alarm that is set may still be needed. */
+  /**
+   * The number of checks in progress. Until they end, the alarm must not be cleared, because it may
+   * still be needed.
+   */
   #checks = 0;
   #isStopped = false;
 
@@ -64,7 +72,10 @@ export class Reactions {
     };
   }
 
-  /** Follows the start of the member. Resolves when each reaction has a cursor: no write may come before. */
+  /**
+   * Starts the reactions, right after the member. Resolves when each has a cursor. Writes must wait
+   * for that, or a new reaction would miss them.
+   */
   start() {
     this.#keepHistory();
     const started = this.#begin();
@@ -85,7 +96,11 @@ export class Reactions {
     return this.#checks > 0 || !this.#started ? undefined : null;
   }
 
-  /** Adds the reactions that fail or are slowed down to the errors in an answer to `Status`. @param {import('./calls.js').Answer} answer */
+  /**
+   * Adds the reactions that fail or are slowed down to the errors in an answer to `Status`.
+   *
+   * @param {import('./calls.js').Answer} answer
+   */
   addToStatus({ code, text }) {
     const errors = this.#all.flatMap((reaction) => reaction.problem ?? []);
     if (code !== 0 || errors.length === 0) return { code, text };
@@ -96,14 +111,22 @@ export class Reactions {
     };
   }
 
-  /** Names a reaction that is held up. Its error is left out, because it may hold a secret. */
+  /**
+   * Describes a reaction that is failing or throttled, if there is one. Its error is left out,
+   * because it may contain a secret.
+   */
   paused() {
     const reaction = this.#all.find(({ problem }) => problem);
     const state = reaction?.cursor.failure ? 'fails' : 'is slowed down';
     return reaction && `the reaction to ${JSON.stringify(reaction.prefix)} ${state}`;
   }
 
-  /** Notes the revisions at which leases have expired. @param {number} first @param {number} last */
+  /**
+   * Records the revisions at which leases have expired.
+   *
+   * @param {number} first
+   * @param {number} last
+   */
   noteExpiries(first, last) {
     if (last >= this.#oldest) this.#shared.expiries.add(first, last);
   }
@@ -113,25 +136,33 @@ export class Reactions {
     writeCursors(this.#running.ctx, [...this.#cursors]);
   }
 
-  /** Sets the alarm, which becomes durable with the write. */
+  /**
+   * Sets the alarm for a write. Both become durable together, so the reactions run even if the
+   * object is killed.
+   */
   onWrite() {
     if (this.#guardAt !== undefined || this.#isStopped) return;
     this.#guardAt = Date.now() + GUARD_MS;
     this.#running.setAlarm();
   }
 
-  /** Sets the alarm if the store has changed without a call. */
+  /** Sets the alarm if a reaction lags, for changes that no call has made, such as an expiry. */
   check() {
     return this.#checking(async () => {});
   }
 
-  /** Handles an alarm. @param {() => Promise<void>} wake lets the member do its work */
+  /**
+   * Handles an alarm.
+   *
+   * @param {() => Promise<void>} wake lets the member do its work
+   */
   alarm(wake) {
     this.#guardAt = undefined;
     return this.#checking(async () => {
       await this.#started;
       for (const reaction of this.#all) reaction.resume();
-      // The member reports no progress for a watch that still reads the history.
+      // Let the member finish its work first, because it reports no progress for a watch that is
+      // still catching up.
       await wake();
       for (const reaction of this.#all) reaction.requestProgress();
     });
@@ -150,7 +181,8 @@ export class Reactions {
   async #begin() {
     const isNew = (/** @type {string} */ prefix) => !this.#cursors.has(prefix);
     if (this.#prefixes.some(isNew)) {
-      // A new reaction has missed all that has happened to a store that exists.
+      // If the store already exists, a new reaction has missed its earlier changes, and so begins
+      // with a gap.
       const exists = Boolean(readFields(this.#running.ctx));
       const revision = exists ? await this.#appliedRevision() : EMPTY;
       if (revision === undefined || this.#isStopped) return;
@@ -165,7 +197,10 @@ export class Reactions {
     for (const reaction of this.#all) reaction.resume();
   }
 
-  /** The store's revision, without a wait for overdue leases; undefined if the member has stopped. */
+  /**
+   * The store's revision, without waiting for overdue leases to expire. Undefined if the member has
+   * stopped.
+   */
   async #appliedRevision() {
     const running = this.#running;
     while (running.host.runs) {
@@ -197,7 +232,11 @@ export class Reactions {
     this.#running.host.keepHistoryFrom(this.#oldest);
   }
 
-  /** Does the work, and then sets the alarm if a reaction lags. @param {() => Promise<void>} work */
+  /**
+   * Does the work, and then sets the alarm if a reaction lags.
+   *
+   * @param {() => Promise<void>} work
+   */
   async #checking(work) {
     this.#checks += 1;
     try {

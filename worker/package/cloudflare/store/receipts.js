@@ -1,10 +1,14 @@
-// What a store remembers of the writes of its clients, so that one which is sent again applies once.
-// Each session has a row in `kvorum_receipts`: the id of its last write, and the answers that its client
-// may lack. A row outlives the deadlines of its writes, so a timely write without a receipt is new.
+// Receipts for the writes of a store's clients, so that a write which is resent is applied only
+// once.
 //
-// The platform commits all rows together that are written without I/O between them. A write has no
-// effect before the member saves a file, and its answer usually follows within microtasks. If it does
-// not, the receipt is saved without it, and says "unknown" after a crash.
+// Each session has a row in `kvorum_receipts`, with the ID of its last write, and the answers that
+// its client may not have received. A row is kept beyond the deadlines of its writes. So a write
+// that arrives before its deadline, and has no receipt, is new.
+//
+// The platform commits rows atomically if no I/O happens between their writes. A write has no
+// effect before the member saves a file, and its answer usually follows within microtasks, in time
+// for the same commit. If it does not, the receipt is saved without the answer, and after a crash
+// the outcome is reported as unknown.
 
 import { toBase64 } from '../../client/bytes.js';
 import { kindOfText } from '../../client/error-kinds.js';
@@ -16,20 +20,29 @@ import { RECEIPTS_TABLE, schemaOf } from './record.js';
 
 /**
  * @typedef {import('./calls.js').Answer} Answer
- * @typedef {{ last: number, answers: Array<[number, Answer]>, at?: number }} Receipt it is kept as if it were saved `at` that time
- * @typedef {{ name: string, unsaved: Receipt['answers'] }} Session `unsaved` are the answers of writes without effect
+ * @typedef {{ last: number, answers: Array<[number, Answer]>, at?: number }} Receipt it expires as
+ *   if it had been saved at the time `at`
+ * @typedef {{ name: string, unsaved: Receipt['answers'] }} Session `unsaved` are the answers of
+ *   writes without effect
  */
 
 const KEPT_MS = 2 * DEADLINE_MS;
 const SESSIONS_MAX = 10_000;
 const HISTORY_CHARACTERS = 13;
-/** The characters of one answer and of all answers of a session, and what each counts beside its text. */
+/**
+ * The most characters of one stored answer, and of all answers of a session, and the overhead of
+ * each answer.
+ */
 const [ANSWER_SIZE, RECEIPT_SIZE, ENTRY_SIZE] = [16_000, 32_000, 20];
-/** The least time between two searches for old rows. */
+/** The least interval between two deletions of expired rows. */
 const SWEEP_MS = 10_000;
-/** The microtasks for which a receipt waits for its answer. */
+/** The number of microtasks for which saving a receipt is delayed, to include its answer. */
 const MICROTASKS = 200;
-/** @type {number[]} The codes of writes that the member may still save. */
+/**
+ * The error codes after which a write may still be applied.
+ *
+ * @type {number[]}
+ */
 const UNDECIDED = [Code.Unavailable, Code.DeadlineExceeded];
 const UNKNOWN = {
   code: Code.Unavailable,
@@ -44,7 +57,12 @@ const FULL = {
   text: `kvorum: a store has at most ${SESSIONS_MAX} clients that have written recently; nothing was written`,
 };
 
-/** The newest answers from an id on, as far as they fit. @param {Receipt['answers']} answers @param {number} acked */
+/**
+ * The newest answers whose ID is at least `acked`, as many as fit into a receipt.
+ *
+ * @param {Receipt['answers']} answers
+ * @param {number} acked
+ */
 function trimmed(answers, acked) {
   let size = 0;
   const needed = answers.filter(([id, { text }]) => id >= acked && text.length <= ANSWER_SIZE);
@@ -60,7 +78,11 @@ export const hashOf = async (text) =>
 export class Receipts {
   #running;
   #turns = new Turns();
-  /** @type {Set<() => void>} For each write at work, what saves its receipt without an answer. */
+  /**
+   * For each write in progress, a function that saves its receipt without an answer.
+   *
+   * @type {Set<() => void>}
+   */
   #unsaved = new Set();
   #fileSaves = 0;
   /** @type {boolean | undefined} */
@@ -72,18 +94,32 @@ export class Receipts {
     this.#running = running;
   }
 
-  /** Whether half of the rows are free. The other half is for sockets alone. */
+  /**
+   * Whether writes by HTTP may get receipts. They may while less than half of the rows are used.
+   * The other half is reserved for sockets.
+   */
   get hasSpareRows() {
     return this.#count() < SESSIONS_MAX / 2;
   }
 
-  /** The name of a session, which differs for other rights, and after a restore. @param {import('./calls.js').Caller} caller @param {string} id */
+  /**
+   * The name of a session. It depends on the caller's rights and on the store's history, so that
+   * neither another caller nor a restored store uses its receipts.
+   *
+   * @param {import('./calls.js').Caller} caller
+   * @param {string} id
+   */
   async nameOf({ access, prefix, readPrefix, claims }, id) {
     const text = JSON.stringify([access, prefix, readPrefix, claims, id]);
     return this.inThisHistory(await hashOf(text));
   }
 
-  /** A session's name, with the start of the present history's random token at its end. @param {string} name */
+  /**
+   * Returns a session's name for the current history. The name ends with a part of that history's
+   * random token.
+   *
+   * @param {string} name
+   */
   inThisHistory(name) {
     return `${name.split(' ')[0]} ${this.#running.fields.token.slice(0, HISTORY_CHARACTERS)}`;
   }
@@ -115,7 +151,8 @@ export class Receipts {
         answer.code === Code.Unauthenticated ||
         (paced && answer.code !== 0 && kindOfText(answer.text) === 'RateLimited')
       ) {
-        // The write comes again, with a new token or after a pause.
+        // The client will resend this write, with a new token or after a pause. So it must leave no
+        // receipt.
         if (isSaved) this.#save(name, before);
         throw new EtcdError(answer.code, answer.text);
       }
@@ -130,7 +167,10 @@ export class Receipts {
     });
   }
 
-  /** Notes that the member saves a file, which may have any write that is at work. */
+  /**
+   * Is called when the member saves a file. That file may contain any write in progress, so their
+   * receipts must be saved in the same commit.
+   */
   async onFileSave() {
     this.#fileSaves += 1;
     const due = [...this.#unsaved];
@@ -157,16 +197,17 @@ export class Receipts {
       const insert = `INSERT OR REPLACE INTO ${RECEIPTS_TABLE} VALUES (?, ?, ?)`;
       this.#run(insert, name, Math.max(Date.now(), receipt.at ?? 0), JSON.stringify(receipt));
     } catch (error) {
-      // The write must not be committed without its receipt.
+      // Abort the object, because the write must not be committed without its receipt.
       ctx.abort(`kvorum: a receipt cannot be saved: ${Object(error).message}`);
     }
   }
 
-  /** The number of rows. Now and then it deletes the old ones. */
+  /** Returns the number of rows. It also deletes expired ones, at most once in `SWEEP_MS`. */
   #count() {
     const now = Date.now();
     if (now - this.#rows.sweptAt > SWEEP_MS) {
-      // The copy of a write may still be arriving on a slow line.
+      // Keep the receipts of sessions with a long transfer in progress, which may be the duplicate
+      // of a write.
       const busy = [...this.#running.sockets.sessions].flatMap(([name, { progressSince }]) =>
         now - progressSince > SWEEP_MS ? [name] : [],
       );

@@ -1,5 +1,5 @@
-// What a store keeps beside its member's files, in the table `kvorum_store`. The names of all its
-// tables begin with `kvorum_`; the others are the application's.
+// The records that a store keeps in addition to its member's files, in the table `kvorum_store`.
+// The names of all its tables begin with `kvorum_`. Other tables belong to the application.
 
 import { FILES_COLUMNS, PAGES_COLUMNS, Tables } from '../object/tables.js';
 
@@ -12,15 +12,16 @@ export const RECEIPTS_TABLE = `${PREFIX}receipts`;
 /**
  * @typedef {object} Fields
  * @property {string} name
- * @property {string} token gives the cluster its ID; each history under this name has another one
- * @property {string} secret proves to which prefix a lease belongs
+ * @property {string} token determines the cluster ID; a restore or a deletion changes it
+ * @property {string} secret the key of the hash that binds a lease to a prefix (scope.js)
  * @property {number} archived the revision up to which the archive has all changes
  * @property {number | null} uploadAt the time of the next upload, if changes wait for one
  * @property {number} [begunAt] the time of the history's first change, until it is uploaded
- * @property {boolean} [isArchiveOptional] whether `archive.required` is false, for when `options()` throws
- *
+ * @property {boolean} [isArchiveOptional] whether `archive.required` is false, for when `options()`
+ *   throws
  * @typedef {object} UpkeepRecord
- * @property {number} attempts 0 at rest; during long work, one more than its alarms without progress
+ * @property {number} attempts 0 at rest; during long work, one more than its alarms without
+ *   progress
  * @property {number} requestedGeneration the file that a defragmentation is to make, or 0
  */
 
@@ -47,7 +48,13 @@ export function writeFields(ctx, fields) {
   writeRow(ctx, FIELDS, fields);
 }
 
-/** Replaces all that the table has, whatever its format, and forgets who is present. @param {ObjectState} ctx @param {Fields} fields */
+/**
+ * Drops the store's records, whatever their format, with its presences and receipts, and writes new
+ * fields.
+ *
+ * @param {ObjectState} ctx
+ * @param {Fields} fields
+ */
 export function replaceFields(ctx, fields) {
   ctx.storage.sql.exec('DROP TABLE IF EXISTS kvorum_store');
   ctx.storage.sql.exec(`DROP TABLE IF EXISTS ${PRESENCE_TABLE}`);
@@ -58,12 +65,22 @@ export function replaceFields(ctx, fields) {
 /** @param {ObjectState} ctx @returns {UpkeepRecord} */
 export const readUpkeep = (ctx) => readRow(ctx, UPKEEP) ?? { attempts: 0, requestedGeneration: 0 };
 
-/** Saves the record, if the store exists. @param {ObjectState} ctx @param {UpkeepRecord} record */
+/**
+ * Saves the record, if the store exists.
+ *
+ * @param {ObjectState} ctx
+ * @param {UpkeepRecord} record
+ */
 export function writeUpkeep(ctx, record) {
   if (readFields(ctx)) writeRow(ctx, UPKEEP, record);
 }
 
-/** The row of a shared alarm. @param {ObjectState} ctx @returns {{ at: number | null } | undefined} */
+/**
+ * The row of a shared alarm.
+ *
+ * @param {ObjectState} ctx
+ * @returns {{ at: number | null } | undefined}
+ */
 export const readMemberAlarm = (ctx) => readRow(ctx, MEMBER_ALARM);
 
 /** @param {ObjectState} ctx @param {{ at: number | null } | null} record */
@@ -72,23 +89,42 @@ export function writeMemberAlarm(ctx, record) {
   else ctx.storage.sql.exec('DELETE FROM kvorum_store WHERE id = ?', MEMBER_ALARM);
 }
 
-/** The next renewal of the lease of presence. @param {ObjectState} ctx @returns {{ at: number } | undefined} */
+/**
+ * Reads the time at which the lease of all presences is next renewed.
+ *
+ * @param {ObjectState} ctx
+ * @returns {{ at: number } | undefined}
+ */
 export const readRenewal = (ctx) => readRow(ctx, RENEWAL);
 
 /** @param {ObjectState} ctx @param {{ at: number }} record */
 export const writeRenewal = (ctx, record) => writeRow(ctx, RENEWAL, record);
 
-/** @typedef {Array<[string, import('./reaction.js').Cursor]>} Cursors those of reactions, by prefix */
+/**
+ * @typedef {Array<[string, import('./reaction.js').Cursor]>} Cursors the cursors of the reactions,
+ *   by prefix
+ */
 
 /** @param {ObjectState} ctx @returns {Cursors} */
 export const readCursors = (ctx) => readRow(ctx, CURSORS) ?? [];
 
-/** Saves the cursors, if the store exists. @param {ObjectState} ctx @param {Cursors} cursors */
+/**
+ * Saves the cursors, if the store exists.
+ *
+ * @param {ObjectState} ctx
+ * @param {Cursors} cursors
+ */
 export function writeCursors(ctx, cursors) {
   if (readFields(ctx)) writeRow(ctx, CURSORS, cursors);
 }
 
-/** The statement that has created a table. @param {ObjectState} ctx @param {string} table @returns {string | undefined} */
+/**
+ * The statement that has created a table.
+ *
+ * @param {ObjectState} ctx
+ * @param {string} table
+ * @returns {string | undefined}
+ */
 export const schemaOf = (ctx, table) =>
   ctx.storage.sql
     .exec('SELECT sql FROM sqlite_master WHERE name = ? COLLATE NOCASE', table)
@@ -121,7 +157,8 @@ export function migrate(ctx) {
   }
   ctx.storage.transactionSync(() => {
     for (const { name } of ours) {
-      // While the old column is there, only a restore that was cut off can have made this table.
+      // If a table with the new name exists before the migration, it is left over from an
+      // interrupted restore.
       sql.exec(`DROP TABLE IF EXISTS ${PREFIX}${name}`);
       sql.exec(`ALTER TABLE ${name} RENAME TO ${PREFIX}${name}`);
     }
@@ -129,7 +166,11 @@ export function migrate(ctx) {
   });
 }
 
-/** Whether version 0.1 has listed a log file in `files`, even if the application owns that table. @param {ObjectState} ctx */
+/**
+ * Whether version 0.1 has listed a log file in `files`, even if the application owns that table.
+ *
+ * @param {ObjectState} ctx
+ */
 function listsLog({ storage: { sql } }) {
   const has = (/** @type {string} */ query) => sql.exec(query).toArray().length > 0;
   return (

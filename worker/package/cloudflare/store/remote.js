@@ -1,8 +1,10 @@
-// A store's object as a Worker reaches it: by RPC, and by WebSockets, which let it hibernate.
+// Connects a Worker to a store's object: by RPC for calls, and by WebSockets for streams, which let
+// the object hibernate.
 //
-// A stub belongs to one request of the Worker, and breaks when its object restarts. So none is kept.
-// But the platform orders only the calls of one stub, so calls that overlap share theirs. Where that
-// fails, the numbers of sequence.js restore the order of writes.
+// Stubs are not cached, because a stub belongs to one request of the Worker, and breaks when its
+// object restarts. But the platform keeps calls in order only on one stub, so overlapping calls
+// share one. Where that is not possible, sequence numbers (sequence.js) restore the order of
+// writes.
 
 import { isKind } from '../../client/error-kinds.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -37,7 +39,11 @@ export class Remote {
   #stores;
   #caller;
   #placement;
-  /** @type {{ stub: any, calls: number } | undefined} The stub of the calls under way. */
+  /**
+   * The stub that the calls in flight share.
+   *
+   * @type {{ stub: any, calls: number } | undefined}
+   */
   #shared;
   #sequence = new Sequence((sequenceNumber) => this.#followUp(sequenceNumber));
 
@@ -54,7 +60,11 @@ export class Remote {
     this.#placement = { locationHint };
   }
 
-  /** The object of another store in this namespace. @param {string} store */
+  /**
+   * The object of another store in this namespace.
+   *
+   * @param {string} store
+   */
   sibling(store) {
     return new Remote(this.#stores, { ...this.#caller, store }, {});
   }
@@ -78,7 +88,8 @@ export class Remote {
       return await shared.stub[method]({ ...this.#caller, user }, ...args);
     } catch (error) {
       drop();
-      // The platform refuses the stub of another request before it sends anything.
+      // The shared stub may belong to another request. The platform then refuses the call before
+      // sending it, so it is safe to repeat with a new stub.
       const { remote, message } = Object(error);
       if (!isFirst && !remote && OTHER_REQUEST.test(message)) return this.call(method, args, user);
       throw this.#lost(error);
@@ -89,20 +100,22 @@ export class Remote {
   }
 
   /**
-   * Like `call`, for a method that changes the store. Its last arguments are the write's place and `options`.
+   * Like `call`, for a method that changes the store. It appends the write's sequence number and
+   * `options` to the arguments.
    *
    * @param {string} lane
    * @param {string} method
    * @param {unknown[]} args
-   * @param {{ user?: string, ready?: Promise<void>, options?: object }} more the write has its place
-   *   before it is `ready`
+   * @param {{ user?: string, ready?: Promise<void>, options?: object }} more the write gets its
+   *   number at once, and is sent when `ready` resolves
    */
   write(lane, method, args, { user, ready, options } = {}) {
     const answer = this.#sequence.send(lane, async (sequenceNumber) => {
       if (ready) await ready;
       return this.call(method, [...args, sequenceNumber, options], user);
     });
-    // Later writes wait for this one, even if its caller has stopped waiting.
+    // Keep the Worker's request alive even if the caller stops waiting, because later writes wait
+    // for this one.
     extendRequest(answer);
     return answer;
   }
@@ -131,8 +144,9 @@ export class Remote {
   }
 
   /**
-   * Sends requests over a new socket. The object pauses while `hear` has not finished with its
-   * messages. `lost` is called at most once, and not after `end`.
+   * Sends requests over a new socket, and calls `hear` for each message. If `hear` returns a
+   * promise, the object's flow control waits for it. `lost` is called at most once, and not after
+   * `end`.
    *
    * @param {string} path
    * @param {string} requests
@@ -143,7 +157,11 @@ export class Remote {
     /** @type {WebSocket | null | undefined} */
     let socket;
     let isOver = false;
-    /** @type {string[]} The requests from before the socket is open. */
+    /**
+     * The requests that are buffered until the socket is open.
+     *
+     * @type {string[]}
+     */
     const early = requests ? [requests] : [];
     /** @type {unknown} */
     let handled;
@@ -186,7 +204,12 @@ export class Remote {
     return { say, end };
   }
 
-  /** The write waits in the object, so a refusal says nothing of it. @param {import('./sequence.js').SequenceNumber} sequenceNumber */
+  /**
+   * Asks for the answer to a write that is waiting in the object. It retries if the object is
+   * overloaded, because that refusal says nothing about the write's outcome.
+   *
+   * @param {import('./sequence.js').SequenceNumber} sequenceNumber
+   */
   async #followUp(sequenceNumber) {
     for (let pauseMs = FOLLOW_UP_MS; ; pauseMs *= 2) {
       try {
@@ -214,7 +237,10 @@ export class Remote {
     );
   }
 
-  /** Throws if the object is no store. Any class may answer `fetch`, so only a call can tell. */
+  /**
+   * Throws if the object is not a store. That takes an RPC call, because any class may answer
+   * `fetch`.
+   */
   async #checkClass() {
     // A store refuses this call without starting its member.
     await this.call('kvorumCall', [WATCH, '']).catch((error) => {
@@ -228,7 +254,8 @@ export class Remote {
       const advice = `the binding's class_name must name Store of kvorum/cloudflare, or a class that extends it`;
       return this.#error(Code.FailedPrecondition, `${advice} (${cause.message})`, cause);
     }
-    // An overloaded object must not get the call again at once, as it would after `Unavailable`.
+    // Report overload as `ResourceExhausted`. After `Unavailable`, the client would retry at once,
+    // and add to the load.
     const code = isRefusedByPlatform(cause) ? Code.ResourceExhausted : Code.Unavailable;
     return this.#error(code, cause.message, cause);
   }
@@ -240,7 +267,11 @@ export class Remote {
   }
 }
 
-/** Whether the object's class has caused an error, and not its restart or its load. @param {any} error */
+/**
+ * Whether an error was thrown by the object's class, and not caused by a restart or by overload.
+ *
+ * @param {any} error
+ */
 const isFromClass = ({ remote, retryable, overloaded, durableObjectReset }) =>
   remote && !retryable && !overloaded && !durableObjectReset;
 
@@ -257,7 +288,11 @@ export function hangUp(socket) {
   }
 }
 
-/** The error in an object's response. @param {Response} response */
+/**
+ * The error in an object's response.
+ *
+ * @param {Response} response
+ */
 export async function errorOf(response) {
   const { code = Code.Unknown, message = response.statusText } = await response
     .json()

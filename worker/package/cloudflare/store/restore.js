@@ -1,5 +1,5 @@
 // Replaces a store's data by a backup file, or by a moment of an archive. The new store's file is
-// written in parts beside the old one, which serves meanwhile. One transaction then swaps them.
+// written in parts while the old store keeps serving. One transaction then swaps them.
 
 /// <reference path="../platform.d.ts" />
 
@@ -14,7 +14,7 @@ import { newFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
 import { loadMember, loadSidecar } from '../object/modules.js';
 
-/** The files of a restore under way. */
+/** The names of the temporary files of a restore. */
 const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
 /** The most that one step writes, unless a single row is larger. */
@@ -22,7 +22,10 @@ const STEP_BYTES = 256 * 1024;
 const STEP_ROWS = 250;
 /** The cache of the new file, which also bounds the pages of one commit. */
 const CACHE_BYTES = 1024 * 1024;
-/** A restore fails once its stream is silent for this long. Other restores and `destroy` wait for it. */
+/**
+ * A restore fails if its stream sends nothing for this long. It needs a timeout, because other
+ * restores and `destroy` wait for it.
+ */
 const STALL_MS = 30_000;
 const STALLED = `kvorum: the stream of the backup has sent nothing for ${STALL_MS / 1000} s; nothing was changed, try again`;
 /** The field `HistoryPartResponse.rows` in crates/member/api/src/history.rs. */
@@ -60,8 +63,8 @@ export const fromBackup = (ctx, stream) => async (store, files, loop) => {
 };
 
 /**
- * Returns the last part of a backup, so that the reader's instance is garbage by the time that the
- * store takes the leases in that part.
+ * Adds all parts of a backup but the last, which it returns. The reader's wasm instance can then be
+ * garbage collected before the store loads the leases in that part.
  *
  * @param {ObjectState} ctx
  * @param {EventLoop} loop
@@ -75,7 +78,8 @@ async function addAllButLast(ctx, loop, store, file) {
     try {
       await addInSteps(loop, store, part);
     } catch (error) {
-      // A wrong checksum, which the last part finds, explains a bad row better.
+      // Read on to the checksum at the end. If that is wrong, it explains the failure better than a
+      // bad row does.
       while (next()) await loop.nextStep();
       throw error;
     }
@@ -84,7 +88,11 @@ async function addAllButLast(ctx, loop, store, file) {
   return part;
 }
 
-/** Yields the pieces of a stream, and fails if it stalls. @param {ReadableStream<Uint8Array>} stream */
+/**
+ * Yields the pieces of a stream, and fails if it stalls.
+ *
+ * @param {ReadableStream<Uint8Array>} stream
+ */
 async function* piecesOf(stream) {
   const reader = stream.getReader();
   /** @type {any} */
@@ -105,14 +113,15 @@ async function* piecesOf(stream) {
     }
   } finally {
     REAL_TIME.clearTimeout(timer);
-    // The source of a stalled stream may never confirm this.
+    // Do not await the cancellation, because the source of a stalled stream may never confirm it.
     reader.cancel().catch(() => {});
   }
 }
 
 /**
- * Adds a `HistoryPartResponse`, and lets other calls run before each step and after the last. Any
- * run of its fields is such a message, too. The last part has no rows, and so stays whole.
+ * Adds a `HistoryPartResponse` in several steps, and lets other calls run before each step and
+ * after the last. It can be split, because any run of its fields is a valid message too. The last
+ * part of a backup has no rows, and so is not split.
  *
  * @param {EventLoop} loop
  * @param {Restore} store
@@ -153,8 +162,8 @@ export const fromArchive = (env, settings, name, moment) => async (store, _, loo
 };
 
 /**
- * The revision of a restored store, once its overdue keys have expired. Very many of them take
- * longer than a request may wait.
+ * Returns the revision of a restored store, once its overdue keys have expired. It retries after a
+ * timeout, because expiring very many keys takes longer than one request may wait.
  *
  * @param {import('./running.js').Running} running
  */
@@ -173,8 +182,8 @@ export async function revisionAfterExpiry(running) {
 }
 
 /**
- * Removes the files of a restore that has failed, or was cut off. A store that did not exist before
- * must not begin to cost, so its tables go once they are swept.
+ * Removes the files of a failed or interrupted restore. If the store did not exist before, its
+ * tables are dropped too, once they are swept, so that it causes no storage costs.
  *
  * @param {import('./running.js').Parts} parts
  */
@@ -184,7 +193,8 @@ export function removeIncoming({ ctx, tables, upkeep, alarm }) {
   for (const name of files.names()) if (name === BACKUP || name === STORE) files.remove(name);
   if (tables.hasGarbage || files.names().length > 0 || schemaOf(ctx, 'kvorum_store')) return;
   tables.drop();
-  // The table `_cf_METADATA` has only the alarm. Any other is the application's.
+  // Delete all storage only if the application has no tables. `_cf_METADATA` is the platform's, and
+  // holds only the alarm.
   const others = "SELECT 1 FROM sqlite_master WHERE name != '_cf_METADATA'";
   if (ctx.storage.sql.exec(others).toArray().length > 0) return;
   alarm.deleteAll();
@@ -192,8 +202,8 @@ export function removeIncoming({ ctx, tables, upkeep, alarm }) {
 }
 
 /**
- * Writes the new store's file. Returns the function that puts it in place of the files of a stopped
- * member, all or none of them.
+ * Writes the new store's file. Returns a function that atomically swaps it for the old files. The
+ * member must be stopped before that is called.
  *
  * @param {import('./running.js').Parts} parts
  * @param {string} name

@@ -1,5 +1,6 @@
-// `readKey`: the reads of a rule. A rule is synchronous and the member is not, so a read of a key that
-// the dry run lacks ends the call. The dry run is then repeated with that key, and the rule too.
+// `readKey`, by which a rule reads keys. A rule is synchronous and the member is not. So if the
+// rule reads a key that the dry run has not fetched, `readKey` throws, and the dry run and the rule
+// are repeated with that key.
 
 import { toBase64, toBytes, toText } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -7,10 +8,14 @@ import { FLAG } from '../../client/option-types.js';
 import { checkOptions } from '../../client/options.js';
 import { bytesOf } from './calls.js';
 
-/** The keys that a rule may read for one write. */
+/** The most keys that a rule may read for one write. */
 const READS_MAX = 32;
 
-/** @type {RuleReads | undefined} The reads of the rule that runs now. */
+/**
+ * The reads of the rule that runs now.
+ *
+ * @type {RuleReads | undefined}
+ */
 let current;
 
 /** @param {string | Uint8Array} key @param {{ bytes?: boolean }} options */
@@ -29,7 +34,10 @@ export class RuleReads {
   /** @type {Map<string, { value?: string } | undefined>} */
   #found = new Map();
 
-  /** Whether the rule has asked for a key that the dry run lacks. Its verdict is then void. */
+  /**
+   * Whether the rule has read a key that the dry run has not fetched. Its verdict must then be
+   * ignored.
+   */
   get isIncomplete() {
     return this.#wanted.size > this.#found.size;
   }
@@ -43,7 +51,13 @@ export class RuleReads {
     );
   }
 
-  /** Runs the rule. @param {Array<{ kvs: object[] }>} results begin with those of `keys` @param {() => void} judge */
+  /**
+   * Runs the rule.
+   *
+   * @param {Array<{ kvs: object[] }>} results the dry run's results, which begin with those for
+   *   `keys()`
+   * @param {() => void} judge
+   */
   during(results, judge) {
     this.#found = new Map(this.keys().map((key, index) => [key, results[index].kvs[0]]));
     current = this;

@@ -4,8 +4,9 @@
 //   the write, with a read in  ──►   for each   ──►   in a transaction that compares the revisions
 //   place of each change             key              of all keys that the dry run has read
 //
-// So the member itself says which branch of a transaction runs. writes.js keeps other writes away
-// meanwhile. If a lease ends, or the web UI changes a key, the comparison fails, and all begins again.
+// Thus the member itself determines which branch of a transaction runs. writes.js blocks other
+// writes meanwhile. If a lease expires, or the web UI changes a key, the comparison fails, and the
+// check is repeated.
 
 import { toText } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -25,9 +26,9 @@ import { canonical, denied } from './scope.js';
  * @property {{ compare: Message[], success: Step[], failure: Step[] }} [txn]
  */
 
-/** The keys that one deletion or revocation may cover. */
+/** The most keys that one deletion or revocation may cover. */
 const KEYS_MAX = 1000;
-/** The keys of a lease that one dry run reads. */
+/** The number of a lease's keys that one dry run reads. */
 const BATCH = 100;
 const ATTEMPTS = 8;
 const REASON_CHARACTERS = 500;
@@ -38,7 +39,11 @@ const REFUSALS = {
   delete: "the store's rule refuses this deletion",
   expiry: "the store's rule refuses to delete this key, so a put may not make it expire sooner",
 };
-/** The operation of a transaction for each call that has one. @type {Record<string, string>} */
+/**
+ * The operation of a transaction for each call that has one.
+ *
+ * @type {Record<string, string>}
+ */
 const OPERATIONS = { [PUT]: 'put', [DELETE]: 'delete_range', [TXN]: 'txn' };
 
 const tooManyKeys = () =>
@@ -60,7 +65,8 @@ function stepsOfTxn(txn) {
   /** @type {Message[]} */
   const compare = txn.compare ?? [];
   const [success, failure] = [stepsOf(txn.success), stepsOf(txn.failure)];
-  // No comparison notices that a range has lost a key. So either branch may run.
+  // The guards cannot detect that a key was deleted from a compared range, so the write may take
+  // another branch than the dry run. Check both branches.
   if (compare.some((one) => one.range_end)) return [...success, ...failure];
   const keys = [...new Set(compare.map(({ key }) => key))];
   const reads = keys.map((key) => ({ range: { key, keys_only: true } }));
@@ -92,10 +98,10 @@ const resultsOf = (steps, responses) =>
   });
 
 /**
- * The comparison which holds as long as a read would find no other value.
+ * Returns a comparison that fails if a key of this read has been put since.
  *
  * @param {Step & { kvs: Message[] }} read
- * @param {string} revision that of the read
+ * @param {string} revision the revision of the read
  */
 function guardOf({ range: { key, range_end } = {}, kvs }, revision) {
   return range_end
@@ -107,8 +113,8 @@ function guardOf({ range: { key, range_end } = {}, kvs }, revision) {
  * A key and its values as a rule or a reaction gets them.
  *
  * @param {string} key in base64
- * @param {Message | undefined} now what has its value; none after a deletion
- * @param {Message | undefined} before likewise
+ * @param {Message | undefined} now the put or pair with the new value; undefined for a deletion
+ * @param {Message | undefined} before the pair with the previous value, if there was one
  */
 export function changeOf(key, now, before) {
   const [value, previous] = [now, before].map((pair) => pair && bytesOf(pair.value));
@@ -125,7 +131,13 @@ export function changeOf(key, now, before) {
 /** @param {Message} kv */
 const deletionChangeOf = (kv) => ({ ...changeOf(kv.key, undefined, kv), expires: false });
 
-/** The lease that a key has after a put. @param {Message} put @param {Message} [kv] @returns {string} */
+/**
+ * The lease that a key has after a put.
+ *
+ * @param {Message} put
+ * @param {Message} [kv]
+ * @returns {string}
+ */
 const leaseAfter = (put, kv) => (put.ignore_lease ? kv?.lease : put.lease) ?? '0';
 
 /** @param {Step & { kvs: Message[] }} read */
@@ -151,7 +163,8 @@ export class Rule {
   }
 
   /**
-   * Whether a writer is outside the Worker. In all releases, only such a caller has a prefix.
+   * Whether the rule applies to a writer. It applies to callers outside the Worker, which in all
+   * releases are exactly those with a prefix.
    *
    * @param {Partial<Caller>} writer
    * @returns {writer is Caller}
@@ -160,12 +173,19 @@ export class Rule {
     return writer.prefix !== undefined;
   }
 
-  /** Makes a write, or throws if the rule refuses it. @param {Caller} caller @param {string} path @param {string} body */
+  /**
+   * Makes a write, or throws if the rule refuses it.
+   *
+   * @param {Caller} caller
+   * @param {string} path
+   * @param {string} body
+   */
   async write(caller, path, body) {
     const request = canonical(path, body);
     const name = OPERATIONS[path];
     if (name) return this.#writeGuarded(caller, name, request);
-    // After the end of a lease, each of these calls fails or changes nothing.
+    // These calls need no guards. Only the end of a lease can come between the check and the call,
+    // and the call then fails or changes nothing.
     if (path.endsWith('/revoke')) await this.#checkRevocation(caller, request.ID);
     else await this.check(caller, [operationOf(path, request)]);
     return this.#running.ask(path, JSON.stringify(request), caller.user);
@@ -223,7 +243,12 @@ export class Rule {
     while (keys.length > 0) await this.check(caller, keys.splice(0, BATCH).map(deletionOf));
   }
 
-  /** The keys that the puts of a dry run would make expire sooner. @param {Caller} caller @param {ReturnType<typeof resultsOf>} reads */
+  /**
+   * The keys that the puts of a dry run would make expire sooner.
+   *
+   * @param {Caller} caller
+   * @param {ReturnType<typeof resultsOf>} reads
+   */
   async #shortenedKeys(caller, reads) {
     const timeToLive = (/** @type {string} */ ID) => this.#call(caller, TIME_TO_LIVE, { ID });
     const shortened = [];
@@ -253,7 +278,8 @@ export class Rule {
       }
     } catch (error) {
       if (others.isIncomplete) return;
-      // The error may hold a secret of the application.
+      // Only log the error, and do not return it, because it may contain a secret of the
+      // application.
       console.error(`kvorum: the rule of store ${JSON.stringify(store)} has failed:`, error);
       throw denied("the store's rule has failed; the Worker's log has the cause");
     }
@@ -271,7 +297,12 @@ export class Rule {
 /** @param {string} key in base64 */
 export const deletionOf = (key) => ({ request_delete_range: { key } });
 
-/** The change that a call of the Lock or Election service makes at most. @param {string} path @param {Message} request */
+/**
+ * Returns an operation that covers all that a call of the Lock or Election service may change.
+ *
+ * @param {string} path
+ * @param {Message} request
+ */
 function operationOf(path, { key, leader = {}, value }) {
   if (!path.endsWith('/proclaim')) return deletionOf(key ?? leader.key);
   return { request_put: { key: leader.key, lease: leader.lease, value } };

@@ -1,4 +1,4 @@
-// A store while it is awake: its member, with the sockets and the archive that depend on it.
+// A running store: its member, with the sockets and the archive that depend on it.
 
 import { INCREMENT } from '../../client/counter.js';
 import { kindOfText } from '../../client/error-kinds.js';
@@ -41,9 +41,14 @@ const HELD_TOO_LONG = {
   code: Code.Unavailable,
   text: 'kvorum: this write has waited too long for a restore or a deletion; nothing was written',
 };
-/** The writes that create no store, because they find nothing in an empty one. */
+/**
+ * The kinds of writes that do not create the store, because they have no effect on an empty one.
+ */
 const IDLE_WRITES = [Effect.Deletion, Effect.Renewal];
-/** What such writes may add to the log of a store that is only in memory. It must stay one file. */
+/**
+ * How much such writes may add to the log before the store is created anyway, and the overhead of
+ * each. The log of a store that is only in memory must stay within one file.
+ */
 const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
 const [GRANT, STATUS] = ['/v3/lease/grant', '/v3/maintenance/status'];
 
@@ -63,7 +68,7 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
 });
 
 /**
- * @typedef {object} Parts the parts of an object that outlast its member
+ * @typedef {object} Parts the parts of an object that outlive its member
  * @property {ObjectState} ctx
  * @property {Record<string, any>} env
  * @property {import('../object/tables.js').Tables} tables
@@ -77,7 +82,13 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
  * @property {import('./reaction-calls.js').ReactionCalls} reactionCalls
  */
 
-/** The path for the member, which reads no field that etcd lacks. @param {string} path @param {string} body */
+/**
+ * The path of a call for the member. `ENDS_WITH_KEYS` becomes a query parameter, because the member
+ * ignores fields that etcd does not have.
+ *
+ * @param {string} path
+ * @param {string} body
+ */
 function memberPath(path, body) {
   const isMarked = path === GRANT && body.includes(ENDS_WITH_KEYS);
   return isMarked && parseRequest(body)[ENDS_WITH_KEYS] === true ? `${path}?ends-with-keys` : path;
@@ -102,7 +113,11 @@ export class Running {
   #leaseCap = new LeaseCap(this);
   /** @type {Promise<Consoles> | undefined} */
   #consoles;
-  /** @type {Set<(error: Error) => void>} Who must hear if the member stops. */
+  /**
+   * The functions that reject pending work when the member stops.
+   *
+   * @type {Set<(error: Error) => void>}
+   */
   #dependents = new Set();
 
   /**
@@ -133,7 +148,8 @@ export class Running {
     this.wasm = wasm;
     this.fields = saved ?? newFields(name);
     this.#exists = Boolean(saved);
-    // An empty store must not save its log into the tables of a restore in progress.
+    // A store that does not exist yet gets tables that are not attached, so that it cannot save its
+    // log into those of a restore in progress.
     this.#files = openFiles(saved ? tables.create() : tablesOf(ctx));
     const options = {
       ...memberOptions(this.fields, settings),
@@ -167,7 +183,9 @@ export class Running {
     upkeep.review();
   }
 
-  /** Whether the member was freed for another store, or lost with its instance. `stop` is still due. */
+  /**
+   * Whether the member was evicted, or its wasm instance has broken. `stop` must still be called.
+   */
   get isLost() {
     return this.#isAbandoned || isBroken(this.wasm);
   }
@@ -181,12 +199,24 @@ export class Running {
     this.#reactions?.save();
   }
 
-  /** Returns the request that the member gets, or throws if the caller may not make it. @param {Caller} caller @param {string} path @param {string} body */
+  /**
+   * Returns the request that the member gets, or throws if the caller may not make it.
+   *
+   * @param {Caller} caller
+   * @param {string} path
+   * @param {string} body
+   */
   admit(caller, path, body) {
     return confineRequest(caller, path, body, this.fields.secret, this.#parts.rates);
   }
 
-  /** Runs the store's own writes, unless its history ends first. @template T @param {() => Promise<T>} work */
+  /**
+   * Runs the store's own writes once no restore or deletion is pending. Throws if one has stopped
+   * the member.
+   *
+   * @template T
+   * @param {() => Promise<T>} work
+   */
   async whenWritable(work) {
     await this.#parts.ending.passed();
     if (!this.host.runs) throw new EtcdError(STOPPED.code, STOPPED.text);
@@ -228,12 +258,14 @@ export class Running {
     if (changesKeys(this.wasm, path, body)) return this.writes.call(caller, path, body);
     for (;;) {
       const request = await this.admit(caller, path, body);
-      // The member gets the rebuilt request, so no other reading of the caller's text evades the rule.
+      // Check the rebuilt request too, since that is what the member gets. Otherwise a text that is
+      // parsed differently in the two places could evade the rule.
       if (changesKeys(this.wasm, path, request)) return this.writes.submit(caller, path, request);
       const ask = () => this.ask(path, request, caller.user, caller.isOwn);
       const answer = await (path === GRANT ? this.#leaseCap.grant(request, ask) : ask());
       if (path === STATUS) return this.#reactions?.addToStatus(answer) ?? answer;
-      // The ID of a token's lease has only 31 random bits.
+      // Retry a grant whose ID is taken. That can happen, because the ID of a token's lease has
+      // only 31 random bits.
       const isTaken =
         caller.access !== 'admin' && path === GRANT && kindOfAnswer(answer) === 'LeaseExist';
       if (!isTaken) return confineAnswer(caller, path, answer);
@@ -241,7 +273,7 @@ export class Running {
   }
 
   /**
-   * Answers a call without a check.
+   * Passes a call to the member, without checking the caller's rights.
    *
    * @param {string} path
    * @param {string} body
@@ -260,7 +292,9 @@ export class Running {
     }
     if (!writes || !this.#exists) return this.services.ask(path, body, user);
     const session = isOwn && reactionCalls.isRunning ? RESERVE_SESSION : CALLS;
-    // The alarms of uploads and reactions must be durable with the write; and one that rings meanwhile may miss it.
+    // Set the alarms for uploads and reactions before the write, so that they become durable with
+    // it. Set them again afterwards, because an alarm that fired meanwhile may have missed the
+    // write.
     this.archive?.onChange();
     this.#reactions?.onWrite();
     const answer = await this.services.ask(memberPath(path, body), body, user, undefined, session);
@@ -274,7 +308,7 @@ export class Running {
     return this.host.runs ? answer : STOPPED;
   }
 
-  /** What keeps this store from making room. */
+  /** Explains why the store cannot free space, for the error `NoSpace`. */
   #whyFull() {
     const { history, limits } = this.#settings;
     const quota = `the store's quotaBytes is ${limits.quotaBytes}`;
@@ -299,7 +333,12 @@ export class Running {
     await this.#onChange();
   }
 
-  /** Runs an upload to the archive. @template T @param {() => Promise<T>} work */
+  /**
+   * Runs an upload to the archive.
+   *
+   * @template T
+   * @param {() => Promise<T>} work
+   */
   upload(work) {
     return transfer(this.#parts, 'upload', () => this.unlessStopped(work()));
   }
@@ -340,7 +379,8 @@ export class Running {
     this.#reactions?.abandon();
     const member = /** @type {{ free(): void } | null} */ (this.host.abandon());
     if (!isBroken(this.wasm)) member?.free();
-    // The instance may break later, while this object has no event.
+    // Drop the reference to the instance now. It may break later, when this object gets no event in
+    // which to release it.
     this.forgetInstance();
   }
 
@@ -350,7 +390,12 @@ export class Running {
     this.host.forgetModule(this.wasm);
   }
 
-  /** Accepts the socket of the web UI, until the caller's token ends. @param {Request} request @param {Caller} caller */
+  /**
+   * Accepts the socket of the web UI, until the caller's token ends.
+   *
+   * @param {Request} request
+   * @param {Caller} caller
+   */
   async acceptConsole(request, { expires }) {
     this.#consoles ??= Consoles.open(this.host, new URL('/', request.url).href, () => {
       this.#consoles = undefined;
@@ -364,7 +409,8 @@ export class Running {
   }
 
   /**
-   * Lets work fail when the member stops, because it may wait for the member.
+   * Returns a promise for the work that rejects if the member stops. The work may be waiting for
+   * the member, and would then never settle.
    *
    * @template T
    * @param {Promise<T>} work
@@ -397,12 +443,12 @@ export class Running {
         this.setAlarm();
         break;
       case 'report':
-        // The web UI writes past `ask`.
+        // The writes of the web UI bypass `ask`, so any report may mean a change.
         if (this.#consoles) this.#onChange();
         break;
       case 'halted':
       case 'failed':
-        // The next call starts the member from what is durable.
+        // Abort the object. The next call then restarts the member from its durable state.
         console.error(`kvorum: store ${JSON.stringify(this.fields.name)}:`, message.reason);
         this.ctx.abort(message.reason);
         break;
@@ -412,7 +458,7 @@ export class Running {
     }
   }
 
-  /** The store may have changed without a call, for example because a lease has ended. */
+  /** Handles a possible change that no call has made, such as the expiry of a lease. */
   async #onChange() {
     this.sockets.onChange();
     const checked = this.#reactions?.check();

@@ -17,9 +17,12 @@ import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
 import { checkSize } from './limits.js';
 
-/** One more than the nesting that a member takes, so that the refusal is the member's. */
+/**
+ * The deepest nesting that is rebuilt. It exceeds the member's limit, so that the caller normally
+ * gets the member's own error.
+ */
 const DEPTH_MAX = TXN_DEPTH + 2;
-/** The distinct leases in one request. */
+/** The most distinct leases in one request. */
 const LEASES_MAX = 128;
 const TIME_TO_LIVE = /\/lease\/timetolive$/;
 
@@ -70,12 +73,16 @@ const list = (message, name, rebuild) =>
     return items.map((item) => rebuild(item ?? {}));
   });
 
-/** Builds one request anew, and notes its leases. */
+/** Rebuilds one request from its known fields, and collects its leases. */
 class Rebuilder {
   /** @type {Set<bigint>} */
   leases = new Set();
   writes = false;
-  /** @type {Uint8Array[]} The prefixes of the keys that may be written. */
+  /**
+   * The prefixes of the keys that may be written.
+   *
+   * @type {Uint8Array[]}
+   */
   #writable;
   /** @type {Uint8Array[]} */
   #readable;
@@ -129,7 +136,7 @@ class Rebuilder {
         return this.#written({ key: this.#key(message) });
       case '/v3/election/proclaim':
       case '/v3/election/resign':
-        // With the revision 0, a proclamation creates its key.
+        // Check the size of the key too, because a proclamation with the revision 0 creates it.
         checkSize(this.#limits, { key: fieldOf(fieldOf(message, 'leader') ?? {}, 'key') });
         return this.#written({
           ...part(message, 'leader', (leader) => ({
@@ -197,7 +204,12 @@ class Rebuilder {
     return request;
   }
 
-  /** A range must lie below one of the prefixes. @param {any} message @param {Uint8Array[]} prefixes */
+  /**
+   * Returns the range of a request. Throws unless it lies within one of the prefixes.
+   *
+   * @param {any} message
+   * @param {Uint8Array[]} prefixes
+   */
   #keys(message, prefixes) {
     const [key, end] = [bytesOf(fieldOf(message, 'key')), bytesOf(fieldOf(message, 'range_end'))];
     if (!prefixes.some((prefix) => startsWith(key, prefix) && endsWithin(end, prefix)))
@@ -205,12 +217,22 @@ class Rebuilder {
     return { key: toBase64(key), range_end: toBase64(end) };
   }
 
-  /** A key that is written. @param {any} message */
+  /**
+   * Returns the key of a request. Throws unless the caller may write it.
+   *
+   * @param {any} message
+   */
   #key(message) {
     return this.#keys({ key: fieldOf(message, 'key') }, this.#writable).key;
   }
 
-  /** The keys of a lock or an election are below its name and a slash. @param {any} message @param {Uint8Array[]} prefixes */
+  /**
+   * Returns the name of a lock or an election. Throws unless its keys, which begin with the name
+   * and a slash, lie within one of the prefixes.
+   *
+   * @param {any} message
+   * @param {Uint8Array[]} prefixes
+   */
   #name(message, prefixes) {
     const name = bytesOf(fieldOf(message, 'name'));
     this.#keys({ key: toBase64(concat([name, toBytes('/')])) }, prefixes);
@@ -245,7 +267,8 @@ function outside(prefixes) {
 }
 
 /**
- * A write with one spelling for each field, so that a rule reads it as the member does.
+ * Normalizes a write to one spelling of each field, so that the rule and the member read it in the
+ * same way.
  *
  * @param {string} path
  * @param {string} body
@@ -304,7 +327,8 @@ export async function confineRequest(caller, path, body, secret, rates) {
 }
 
 /**
- * Removes the keys outside the prefix from an answer: the Worker may attach any key to a lease.
+ * Removes the keys outside the caller's prefix from the answer to `TimeToLive`. The Worker may have
+ * attached any key to the caller's lease.
  *
  * @param {import('./calls.js').Caller} caller
  * @param {string} path

@@ -1,9 +1,10 @@
-// Numbers the writes of a Worker's client. The platform keeps the order of one stub's calls, but not when
-// it repeats a call, and each request of a Worker needs a stub of its own.
+// Numbers the writes of a Worker's client. The platform keeps the calls of one stub in order, but
+// not when it retries a call, and each request of a Worker needs its own stub. So each write names
+// its latest unanswered predecessor, and the object makes it wait for that one (arrivals.js).
 //
-// So each write names the last one before it that has no answer yet, and the object lets it wait for
-// that one (arrivals.js). Only the Worker learns that a call has failed. So the object answers a write that
-// has waited for a while with `isWaiting`, and the Worker follows up with what it knows by then.
+// Only the Worker learns that a call has failed, and so will never arrive. Therefore the object
+// answers a write that has waited for a while with `isWaiting`, and the Worker sends a follow-up
+// that names the write's current predecessor.
 
 import { unknownOutcome } from '../../client/outcome.js';
 
@@ -13,12 +14,18 @@ import { unknownOutcome } from '../../client/outcome.js';
  * @typedef {{ number: number, previous?: Write, calledAt: number, hasEnded: boolean }} Write
  */
 
-/** The platform stops repeating a call after this time. A call of a request that is over never ends. */
+/**
+ * How long a write may take to arrive: the platform stops retrying a call after this time. A
+ * timeout is needed because a call never settles if its Worker's request has ended.
+ */
 export const ARRIVAL_MS = 10_000;
 
 export class Sequence {
   #followUp;
-  /** A module gets no random numbers while it is loaded. */
+  /**
+   * The client's random ID. It is created lazily, because a module cannot get random numbers while
+   * it is loading.
+   */
   #client = '';
   /** @type {Write | undefined} */
   #last;
@@ -58,7 +65,11 @@ export class Sequence {
     }
   }
 
-  /** Links a write to the last one before it that may still arrive, and returns that. @param {Write} write */
+  /**
+   * Links a write to the last one before it that may still arrive, and returns that.
+   *
+   * @param {Write} write
+   */
   #unlinkEnded(write) {
     const isOver = (/** @type {Write} */ { hasEnded, number, calledAt }) =>
       hasEnded || number < this.#succeeded || Date.now() - calledAt > ARRIVAL_MS;

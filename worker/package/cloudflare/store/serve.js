@@ -39,9 +39,9 @@ const CORS = {
   'Access-Control-Expose-Headers': `${HEARTBEAT}, ${OFFER}`,
   'Access-Control-Max-Age': '86400',
 };
-/** The life of a client's one socket, by default and at most. */
+/** The default and the longest lifetime of a client's socket. */
 const [SOCKET_SECONDS, SOCKET_SECONDS_MAX] = [15 * 60, 24 * 3600];
-/** The renewals in the body of one request. Each is a call to the object. */
+/** The most lease renewals in the body of one request. Each costs a call to the object. */
 const RENEWALS_MAX = 32;
 /** The answer of `version` in crates/etcd/recipes, for callers that name no store. */
 const VERSION = {
@@ -49,7 +49,10 @@ const VERSION = {
   etcdcluster: ETCD_CLUSTER_VERSION,
   storage: ETCD_CLUSTER_VERSION,
 };
-/** A socket for which more waits in the Worker is full. It does not tell when it has room, so it is looked at. */
+/**
+ * The buffered bytes above which a socket counts as full, and the interval at which it is then
+ * polled. A WebSocket has no event for a drained buffer.
+ */
 const [WAITING_BYTES, DRAIN_POLL_MS] = [256 * 1024, 50];
 
 /** @type {typeof import('../index.js').serveApi} */
@@ -99,7 +102,8 @@ export async function serveApi(request, stores, options) {
       headers: socketToken ? { 'Sec-WebSocket-Protocol': 'Bearer' } : {},
     });
   }
-  // Compression would hold back the lines of a stream, and the spaces of a wait.
+  // Disable compression, because it would buffer the lines of a stream, and the heartbeats of a
+  // waiting call.
   const encoding = LASTING.test(new URL(request.url).pathname) && {
     'Content-Encoding': 'identity',
   };
@@ -117,7 +121,11 @@ export async function serveApi(request, stores, options) {
   });
 }
 
-/** The life of a socket by the option `socket`; 0 if there is none. @param {import('../index.js').ApiOptions['socket']} option */
+/**
+ * The life of a socket by the option `socket`; 0 if there is none.
+ *
+ * @param {import('../index.js').ApiOptions['socket']} option
+ */
 function socketLifeMs(option = false) {
   if (typeof option === 'boolean') return option ? 1000 * SOCKET_SECONDS : 0;
   checkOptions('socket', option, { ttl: CHECKED_LATER });
@@ -128,7 +136,11 @@ function socketLifeMs(option = false) {
   );
 }
 
-/** The path as etcd would get it. @param {Request} request */
+/**
+ * The path as etcd would get it.
+ *
+ * @param {Request} request
+ */
 function pathOf({ url }) {
   const [, call, probe] = new URL(url).pathname.match(API_PATH) ?? [];
   if (!call && !probe) throw new EtcdError(Code.NotFound, 'Not Found');
@@ -140,7 +152,12 @@ export function refuse(error) {
   return errorResponse(refusal(error));
 }
 
-/** A page cannot read why a socket was refused, so it gets one that says it. @param {EtcdError} error */
+/**
+ * Accepts a socket only to send an error and close it, because a page cannot read the response to a
+ * refused upgrade.
+ *
+ * @param {EtcdError} error
+ */
 function refusingSocket(error) {
   const { 0: theirs, 1: ours } = new WebSocketPair();
   ours.accept();
@@ -150,15 +167,17 @@ function refusingSocket(error) {
 }
 
 /**
- * Connects a client's socket to the object: directly if the client sends the object's markers back, as
- * gateway.js does. For other clients the Worker passes the messages on, and sends back the markers.
+ * Connects a client's socket to the object. The connection is direct if the client acknowledges the
+ * object's flow control markers, as gateway.js does. For other clients the Worker forwards the
+ * messages, and acknowledges the markers itself.
  *
  * @param {Request} request
  * @param {Remote} remote
  * @param {string} path
  */
 async function connectSocket(request, remote, path) {
-  // The Worker's own pings would keep a silent client present.
+  // Presence always needs a direct connection, because the Worker's own pings would keep a dead
+  // client present.
   if ([PRESENT, CHANNEL].includes(path) || new URL(request.url).searchParams.has('acknowledges')) {
     const response = await remote.fetch(path, { Upgrade: 'websocket' });
     if (!response.webSocket) throw await errorOf(response);
@@ -222,8 +241,9 @@ async function answer(request, remote, path) {
 }
 
 /**
- * Answers with a line for each message of the socket, and with a space now and then. By the spaces
- * the client knows that the connection lives, and the runtime notices that the client has left.
+ * Responds with a line for each message of the socket, and with a space as a periodic heartbeat.
+ * The heartbeats show the client that the connection is alive, and let the runtime detect that the
+ * client has gone.
  *
  * @param {Remote} remote
  * @param {string} path

@@ -1,11 +1,14 @@
 // A store's hibernatable WebSockets, in the protocol of etcd's gateway: one path for each socket,
-// and a request or an answer in each message. The path of channel.js carries all of a client's requests.
+// and a request or an answer in each message. The path of channel.js carries all of a client's
+// requests.
 //
-// The object forgets all when it hibernates, so each socket's attachment says what it waits for. On
-// waking, that is asked again before anything can change the store.
+// The object loses its memory when it hibernates, so each socket's attachment records what the
+// socket is waiting for. On waking, these requests are repeated before anything can change the
+// store.
 //
-// Only recent versions of the runtime tell how much waits in a hibernatable socket. So the object sends a
-// marker now and then, which the reader sends back, and cannot guess.
+// Only recent versions of the runtime report how much is buffered in a hibernatable socket. So for
+// flow control the object periodically sends a marker, which the reader sends back. Markers are
+// random, so that a reader cannot acknowledge data that it has not read.
 
 /* global WebSocketPair, WebSocketRequestResponsePair */
 
@@ -41,15 +44,15 @@ import { Watches } from './watches.js';
 /**
  * @typedef {import('./calls.js').Answer} Answer
  * @typedef {import('./running.js').Running} Running
- *
  * @typedef {object} Attachment
  * @property {import('./calls.js').Caller} caller
  * @property {string} path
  * @property {number} unread the characters that are sent, and not known to be read
- * @property {{ text: string, unread: number, sentAt: number }} [marker] the one that has not come back yet
- * @property {number[]} [progress] the times of the first and the last message that have come without a gap
+ * @property {{ text: string, unread: number, sentAt: number }} [marker] the marker that has not
+ *   been acknowledged yet
+ * @property {number[]} [progress] the times of the first and the last message that have come
+ *   without a gap
  * @property {any} [state] belongs to the socket's task
- *
  * @typedef {object} Task what a socket waits for
  * @property {(request: string) => unknown} say
  * @property {() => void} resume
@@ -58,36 +61,52 @@ import { Watches } from './watches.js';
  * @property {() => void} [onPing]
  */
 
-/** A socket for which more waits gets no events until it has read half of that. */
+/** A socket with more unread data than this is paused, until at most half of this is left. */
 const WAITING_BYTES = 1024 * 1024;
 /** The unread characters after which a marker is sent. */
 const MARKER_BYTES = 32 * 1024;
-/** While more waits for all sockets together, one that would add to it is closed, and its client resumes. */
+/**
+ * The limit for the unread data of all sockets together. Above it, a socket that would add more is
+ * closed, and its client has to resume.
+ */
 const ALL_WAITING_BYTES = 16 * 1024 * 1024;
-/** The sockets of a store, and the size of the requests of all their watches. */
+/** The most sockets of a store, and the limit for the total size of their watch requests. */
 const [SOCKETS_MAX, ALL_WATCHES_BYTES] = [5000, 2 * 1024 * 1024];
-/** After this time a socket that does not read gives way to others. */
+/**
+ * A socket that has not acknowledged its marker for this long is closed when its memory is needed.
+ */
 const STALLED_MS = 30_000;
-/** A client that says that it is still receiving gets further time, at this rate. */
+/**
+ * The throughput of a slow connection. A client that reports that it is still receiving gets extra
+ * time for its unread data at this rate.
+ */
 const SLOW_BYTES_PER_MS = 8;
 /** The longest pause within a transfer that makes progress. */
 const PROGRESS_GAP_MS = 10_000;
 const TOO_SLOW = { code: Code.Unavailable, text: 'kvorum: the client reads too slowly' };
-/** The requests of one socket that wait for their turn, and their size. */
+/** The most queued requests of one socket, and the limit for their total size. */
 const [QUEUED_REQUESTS, QUEUED_BYTES] = [1000, 2 * REQUEST_BYTES];
-/** The time from a change to the progress requests for it, and the least time between two rounds of them. */
+/**
+ * The delay between a change and the progress requests for it, and the least interval between two
+ * rounds of such requests.
+ */
 const [PROGRESS_AFTER_MS, PROGRESS_EVERY_MS] = [10, 1000];
-/** The sockets that get a progress request in one event. */
+/** The number of sockets that get a progress request in one step. */
 const PROGRESS_STEP = 100;
 /** The platform's limit for an attachment. */
 const ATTACHMENT_BYTES = 16 * 1024;
 
-/** @type {WeakSet<WebSocket>} The sockets that the store has closed. Their messages may still wait for memory. */
+/**
+ * The sockets that the store has closed. Messages from them may still be queued for memory, and
+ * must be ignored.
+ *
+ * @type {WeakSet<WebSocket>}
+ */
 const closedByStore = new WeakSet();
 
 /** @param {ObjectState} ctx @param {import('./calls.js').Caller} caller @param {string} path */
 export function acceptSocket(ctx, caller, path) {
-  // A Worker of an earlier release passes any path on.
+  // Check the option here too, because a Worker of an earlier release forwards any path.
   if (path === CHANNEL && !caller.hasChannel) throw noChannel();
   const sockets = ctx.getWebSockets();
   if (sockets.length >= SOCKETS_MAX && sockets.filter(keepUnlessExpired).length >= SOCKETS_MAX) {
@@ -99,11 +118,12 @@ export function acceptSocket(ctx, caller, path) {
   const { 0: theirs, 1: ours } = new WebSocketPair();
   attach(ours, { caller, path, unread: 0 });
   ctx.acceptWebSocket(ours);
-  // An object has one auto-response. If a subclass has set its own, each ping would wake the object.
+  // An object has only one auto-response. If a subclass has set its own, offer no heartbeats,
+  // because each ping would wake the object.
   const answersPings = (ctx.getWebSocketAutoResponse()?.request ?? PING) === PING;
   if (!answersPings) return new Response(null, { status: 101, webSocket: theirs });
   ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, ALIVE));
-  // A page cannot read the header.
+  // Announce heartbeats by a message too, because a page cannot read the response's headers.
   ours.send(ALIVE);
   return new Response(null, { status: 101, webSocket: theirs, headers: { [HEARTBEAT]: 'ping' } });
 }
@@ -120,7 +140,12 @@ function attach(socket, attachment) {
   }
 }
 
-/** Closes a socket whose token has ended, unless it must leave a queue first. @param {WebSocket} socket */
+/**
+ * Closes a socket whose token has expired, unless it is queued for a lock or an election. Returns
+ * whether the socket is still open.
+ *
+ * @param {WebSocket} socket
+ */
 function keepUnlessExpired(socket) {
   try {
     if (!isWaiting(socket)) checkExpiry(socket.deserializeAttachment().caller);
@@ -130,7 +155,10 @@ function keepUnlessExpired(socket) {
   return socket.readyState === WebSocket.OPEN;
 }
 
-/** @param {WebSocket} socket @param {Answer} [error] its last message */
+/**
+ * @param {WebSocket} socket
+ * @param {Answer} [error] its last message
+ */
 export function closeSocket(socket, error) {
   closedByStore.add(socket);
   try {
@@ -144,20 +172,32 @@ export function closeSocket(socket, error) {
   }
 }
 
-/** Whether a socket has a place in the queue of a lock or an election. @param {WebSocket} socket */
+/**
+ * Whether a socket is queued for a lock or an election.
+ *
+ * @param {WebSocket} socket
+ */
 export function isWaiting(socket) {
   const { path, state } = socket.deserializeAttachment();
   return waits(path) && Boolean(state);
 }
 
-/** Whether a socket is that of `ownStore`. @param {WebSocket} socket */
+/**
+ * Whether a socket is that of `ownStore`.
+ *
+ * @param {WebSocket} socket
+ */
 export const isOwnSocket = (socket) => Boolean(socket.deserializeAttachment().caller.isOwn);
 
 /** @param {Task | undefined} task */
 const hasWatches = (task) => task instanceof Watches || task instanceof Channel;
 
 export class Sockets {
-  /** @type {Map<string | undefined, Connection>} The socket of each session of channel.js. */
+  /**
+   * The socket of each session of channel.js.
+   *
+   * @type {Map<string | undefined, Connection>}
+   */
   sessions = new Map();
   #running;
   /** @type {Map<WebSocket, Connection>} */
@@ -165,11 +205,18 @@ export class Sockets {
   /** @type {any} */
   #timer;
   #lastRound = 0;
-  /** @type {Connection[]} The sockets whose turn in this round of progress requests is still to come. */
+  /**
+   * The sockets whose turn in this round of progress requests is still to come.
+   *
+   * @type {Connection[]}
+   */
   #round = [];
   /** The steps of a round that are scheduled or at work. */
   #steps = 0;
-  /** No less than the bytes that wait for all sockets, and the time at which they were last counted. */
+  /**
+   * An upper bound for the unread bytes of all sockets, and the time at which they were last
+   * counted exactly.
+   */
   #waiting = { bytes: 0, countedAt: 0 };
 
   /** @param {Running} running @param {import('./memory.js').Resident} resident */
@@ -179,7 +226,10 @@ export class Sockets {
     this.feeds = new Feeds(running);
   }
 
-  /** Whether the attachments lack a revision that they are about to get. */
+  /**
+   * Whether a round of progress requests is pending, so that the attachments do not have the latest
+   * revision yet.
+   */
   get isBusy() {
     return this.#steps > 0;
   }
@@ -204,7 +254,11 @@ export class Sockets {
     await connection.onMessage(message);
   }
 
-  /** Resolves when a socket's requests are served, if any still wait. @param {WebSocket} socket */
+  /**
+   * Resolves when a socket's requests are served, if any still wait.
+   *
+   * @param {WebSocket} socket
+   */
   served(socket) {
     return this.#connections.get(socket)?.served;
   }
@@ -214,7 +268,10 @@ export class Sockets {
     await this.#connection(socket).close();
   }
 
-  /** Lets quiet watches learn the new revision soon. Without that, they would resume in compacted history. */
+  /**
+   * Schedules progress requests after a change, so that watches without events advance to the new
+   * revision. Otherwise they could later resume at a revision that has been compacted.
+   */
   onChange() {
     if (this.#timer || this.#connections.size === 0 || !this.#running.host.runs) return;
     const rest = this.#round.length > 0 ? 0 : this.#lastRound + PROGRESS_EVERY_MS - Date.now();
@@ -242,7 +299,12 @@ export class Sockets {
     }
   }
 
-  /** Counts a message that is about to wait in a socket, or throws if too much waits already. @param {number} bytes */
+  /**
+   * Accounts for a message that is about to be buffered in a socket. Throws if all sockets together
+   * have too much unread data.
+   *
+   * @param {number} bytes
+   */
   reserve(bytes) {
     const waiting = this.#waiting;
     if (waiting.bytes > ALL_WAITING_BYTES && waiting.countedAt !== Date.now()) {
@@ -278,8 +340,8 @@ export class Sockets {
     this.#lastRound = Date.now();
     for (const connection of this.#round.splice(0, PROGRESS_STEP))
       connection.laggingWatches(revision)?.requestProgress(revision);
-    // The store may have changed during the round, and the member does not answer for watches that
-    // still read the history.
+    // Check whether another round is needed. The store may have changed meanwhile, and the member
+    // reports no progress for watches that are still catching up.
     const latest = await this.#running.revision();
     if (this.#round.length > 0 || this.#lagging(latest).length > 0) this.onChange();
   }
@@ -301,17 +363,28 @@ export class Sockets {
 
 /** One socket while the object is awake. */
 export class Connection {
-  /** @type {Task | undefined} None for a path of plain calls. */
+  /**
+   * The handler of the socket's stream. Undefined if its path is that of plain calls.
+   *
+   * @type {Task | undefined}
+   */
   task;
   isHeld = false;
   isClosed = false;
-  /** Whether the client takes pieces, and waits for as long as its socket makes progress. */
+  /**
+   * Whether the client supports messages in pieces. Such a client does not time out while its
+   * socket makes progress.
+   */
   takesPieces = false;
   #socket;
   #onClose;
   /** @type {Attachment} */
   #attachment;
-  /** @type {Promise<unknown>} The last request: each waits for the one before it. */
+  /**
+   * Settles when the last queued request has been served. Each request waits for the one before it.
+   *
+   * @type {Promise<unknown>}
+   */
   #last = Promise.resolve();
   #queued = { requests: 0, bytes: 0 };
 
@@ -335,23 +408,33 @@ export class Connection {
     return !this.isClosed && this.#socket.readyState === WebSocket.OPEN;
   }
 
-  /** The end of the queued requests, if there are any. A place in a queue is of no use to a client that has left. */
+  /**
+   * Settles when the queued requests have been served. Undefined if there are none, or if they wait
+   * for a lock or an election, which is of no use to a client that has left.
+   */
   get served() {
     return this.#queued.requests > 0 && !waits(this.path) ? this.#last : undefined;
   }
 
-  /** The time since which the socket has made progress; infinite if it makes none. */
+  /** When the socket's current run of progress began. Infinity if it is making none. */
   get progressSince() {
     const [from, to] = this.#attachment.progress ?? [0, 0];
     return this.takesPieces && Date.now() - to <= PROGRESS_GAP_MS ? from : Infinity;
   }
 
-  /** The characters that may wait in the socket, beyond the few that need no marker. */
+  /**
+   * The number of characters that the client may not have read. Amounts too small for a marker
+   * count as 0.
+   */
   get waiting() {
     return this.#attachment.marker ? this.#attachment.unread : 0;
   }
 
-  /** The socket's watches, if a progress request could advance them. @param {number} revision */
+  /**
+   * The socket's watches, if a progress request could advance them.
+   *
+   * @param {number} revision
+   */
   laggingWatches(revision) {
     const { task, isHeld, isClosed } = this;
     return !isHeld && !isClosed && hasWatches(task) && task.lags(revision) ? task : undefined;
@@ -378,7 +461,7 @@ export class Connection {
     this.#attachment.progress = [Math.min(this.progressSince, Date.now()), Date.now()];
     if (!isPiece(text)) return this.#enqueue(text, bytes);
     this.save(this.#attachment.state);
-    // A caller that only reads has no large requests.
+    // Ignore the pieces of a read-only caller, which has no need for large requests.
     if (text === RECEIVING || this.caller.access === 'read') return undefined;
     try {
       const whole = uploads.add(this.#attachment.state?.session, text);
@@ -397,7 +480,7 @@ export class Connection {
     }
     queued.requests += 1;
     queued.bytes += bytes;
-    // The wait begins on arrival, so that queued requests share it.
+    // Start waiting for the clock on arrival, so that queued requests share one wait.
     const onTime = mayStartLease(this.path, text) && this.running.loop.catchUp();
     this.#last = this.#last
       .then(() => onTime)
@@ -409,7 +492,12 @@ export class Connection {
     return undefined;
   }
 
-  /** Keeps a task's state for the next waking, or closes the socket if it is too large. @param {unknown} state */
+  /**
+   * Saves a task's state in the attachment, where it survives hibernation. Closes the socket if the
+   * state is too large.
+   *
+   * @param {unknown} state
+   */
   save(state) {
     this.#attachment.state = state;
     try {
@@ -419,12 +507,20 @@ export class Connection {
     }
   }
 
-  /** Sends an answer of a stream. @param {string} text */
+  /**
+   * Sends an answer of a stream.
+   *
+   * @param {string} text
+   */
   sendResult(text) {
     this.send(line({ code: 0, text }).trimEnd());
   }
 
-  /** Sends a message, or closes the socket if its token has ended. Returns whether it has sent it. @param {string} text */
+  /**
+   * Sends a message, or closes the socket if its token has ended. Returns whether it has sent it.
+   *
+   * @param {string} text
+   */
   send(text) {
     if (this.isClosed) return false;
     try {
@@ -433,13 +529,15 @@ export class Connection {
       if (!this.isOpen && this.served) return false;
       if (this.#socket.readyState !== WebSocket.OPEN)
         throw new EtcdError(Code.Canceled, 'context canceled');
-      // Only the events of a stream can be paused.
+      // Close the socket of a slow client that makes plain calls, because only streams can be
+      // paused.
       if (!this.task && this.waiting > WAITING_BYTES)
         throw new EtcdError(TOO_SLOW.code, TOO_SLOW.text);
       if (this.waiting + text.length > MARKER_BYTES) this.running.sockets.reserve(text.length);
       for (const piece of this.takesPieces ? piecesOf(text) : [text]) this.#socket.send(piece);
       this.#attachment.unread += text.length;
-      // A channel saves its attachment with each report of progress.
+      // Skip the save for small messages of a channel, which saves its attachment with each
+      // progress report anyway.
       if (this.#mark() || this.path !== CHANNEL || text.length > MARKER_BYTES)
         this.save(this.#attachment.state);
     } catch (error) {

@@ -1,14 +1,21 @@
 // The clock of a store's member, which runs its steps in the object's `EventLoop`.
 //
-// The platform counts CPU time from one incoming event to the next, and its clock stands still while
-// code runs. So steps are counted: after a number of them the rest waits for the next event.
+// The platform counts CPU time from one incoming event to the next, and its clock stands still
+// while code runs. So steps are counted instead of timed: after `MAX_STEPS`, the rest waits for the
+// next event.
 
 import { REAL_TIME } from '../../client/time.js';
 import { POLL_MS } from './memory-queue.js';
 
-/** The steps after one event from which work counts as long, and at which it pauses. */
+/**
+ * The number of steps since the last event at which work counts as long, and the number at which it
+ * pauses.
+ */
 const [LONG_STEPS, MAX_STEPS] = [40, 200];
-/** The syncs after one event that need no timer. The platform joins them by itself. */
+/**
+ * The number of syncs after each event that run as microtasks, without a timer. The platform
+ * batches their commits by itself.
+ */
 const PROMPT_SYNCS = 4;
 
 export class Steps {
@@ -21,9 +28,17 @@ export class Steps {
   #syncs = 0;
   /** The steps that have not run yet, the paused ones included. */
   #pending = 0;
-  /** @type {Array<() => void>} Those that wait for the next event, or for memory. */
+  /**
+   * The steps that wait for the next event, or for memory.
+   *
+   * @type {Array<() => void>}
+   */
   #paused = [];
-  /** @type {Set<import('../object/event-loop.js').Step>} Those that wait in the loop. */
+  /**
+   * The steps that are queued in the event loop.
+   *
+   * @type {Set<import('../object/event-loop.js').Step>}
+   */
   #planned = new Set();
 
   /**
@@ -31,7 +46,7 @@ export class Steps {
    * @param {import('./memory.js').Resident} resident
    * @param {object} owner
    * @param {(isLong: boolean) => void} owner.review is called before and after each step
-   * @param {() => void} owner.paused hears that the steps of one event are used up
+   * @param {() => void} owner.paused is called when the steps of one event are used up
    */
   constructor(loop, resident, owner) {
     this.#loop = loop;
@@ -43,7 +58,10 @@ export class Steps {
     return this.#pending === 0;
   }
 
-  /** Notes an incoming call, a message or an alarm, each of which renews the CPU time. */
+  /**
+   * Records an incoming call, message or alarm. Each resets the platform's CPU time limit, so
+   * paused steps resume.
+   */
   onEvent() {
     this.#steps = 0;
     this.#syncs = 0;
@@ -52,8 +70,9 @@ export class Steps {
   }
 
   /**
-   * Notes a call of `ownStore`. It renews no CPU time, so its steps count as long work, which gets
-   * alarms. But the caller may be holding those alarms back, so its work must not pause for them.
+   * Records a call of `ownStore`. It does not reset the CPU time limit, so its steps add to the
+   * count, and long work gets its alarms. But its steps must not pause until such an alarm, because
+   * the caller may be blocking alarms.
    */
   noteOwnCall() {
     this.#maxSteps = this.#steps + MAX_STEPS;
@@ -84,7 +103,11 @@ export class Steps {
     },
   };
 
-  /** Runs a step behind the events that wait. @param {() => void} step */
+  /**
+   * Runs a step after the events that are already waiting.
+   *
+   * @param {() => void} step
+   */
   run(step) {
     this.#pending += 1;
     this.#plan(step);
@@ -95,7 +118,11 @@ export class Steps {
     for (const step of this.#paused.splice(0)) this.#plan(step);
   }
 
-  /** The member may be calling, and cannot be asked now. An alarm is still durable with its answer. */
+  /**
+   * Calls `review` in a microtask, because the member may be in the middle of a call to its host,
+   * and must not be re-entered. An alarm that is set then is still committed together with the
+   * member's answer.
+   */
   #review() {
     queueMicrotask(() => this.#owner.review(this.#steps >= LONG_STEPS));
   }

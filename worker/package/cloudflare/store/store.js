@@ -54,7 +54,8 @@ import { Upkeep } from './upkeep.js';
 /** @typedef {import('./sequence.js').SequenceNumber} SequenceNumber */
 /** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
 
-// After the first code `live()` reads its keys again, and after the second one it ends.
+// The errors for the sockets of a restored and of a deleted store. Their codes matter: after
+// `OutOfRange`, `live()` reads its keys again, and after `NotFound` it ends.
 const RESTORED = {
   code: Code.OutOfRange,
   text: 'kvorum: the store was restored, and has another history now',
@@ -65,16 +66,23 @@ const NO_SQLITE =
   'exports, or list it in new_sqlite_classes of a migration. The storage of a class cannot be ' +
   'changed, so give the class another name';
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
-/** The time for which a restore waits for the deletion of keys of presence. The next restore holds it back. */
+/**
+ * How long a restore waits for the keys of presence in the backup to be deleted. It needs a
+ * timeout, because a following restore blocks that deletion.
+ */
 const PRESENCE_WAIT_MS = 2000;
-/** The time for the requests that a socket has sent before its close. */
+/** How long a closed socket's remaining requests get to finish. */
 const LAST_REQUESTS_MS = 2000;
 
 /** @param {() => Promise<object>} work */
 const answered = (work) =>
   work().then((result) => ({ code: 0, text: JSON.stringify(result) }), refusal);
 
-/** Brings the object's tables to the present format. Returns the reason if no store can run there. @param {ObjectState} ctx */
+/**
+ * Brings the object's tables to the present format. Returns the reason if no store can run there.
+ *
+ * @param {ObjectState} ctx
+ */
 function prepare(ctx) {
   try {
     ctx.storage.sql.exec('SELECT 1');
@@ -101,19 +109,33 @@ export class Store extends DurableObject {
   #defect;
   /** @type {Promise<Running> | undefined} */
   #started;
-  /** @type {Running | undefined} The result of `#started`. */
+  /**
+   * The result of `#started`.
+   *
+   * @type {Running | undefined}
+   */
   #running;
-  /** @type {Promise<unknown> | undefined} The last of the restores and deletions that run or wait. */
+  /**
+   * The last restore or deletion in the queue, while any is running or waiting.
+   *
+   * @type {Promise<unknown> | undefined}
+   */
   #replacing;
   #deletions = new Ending();
-  /** @type {WeakMap<WebSocket, Promise<void>>} Resolves when the member has a socket's last message. */
+  /**
+   * For each socket, a promise that resolves when its last message has been passed to the running
+   * store.
+   *
+   * @type {WeakMap<WebSocket, Promise<void>>}
+   */
   #deliveries = new WeakMap();
   #isInTransaction = watchTransactions(this.ctx.storage);
 
   /** @param {ObjectState} ctx @param {Record<string, any>} env */
   constructor(ctx, env) {
     super(ctx, env);
-    // The constructor of a subclass may create a table with one of the old names.
+    // Migrate now, before the constructor of a subclass can create a table with one of the old
+    // names.
     this.#defect = prepare(ctx);
     const [tables, resident] = [tablesOf(ctx), new Resident(ctx.id.toString())];
     this.#alarm = new Alarm(ctx);
@@ -137,7 +159,11 @@ export class Store extends DurableObject {
     if (!this.#subclassAlarm) afterClassFields(this, ctx.storage, () => this.#shareAlarm(ctx));
   }
 
-  /** Gives the subclass an alarm of its own, if it has a handler. @param {ObjectState} ctx */
+  /**
+   * Gives the subclass an alarm of its own, if it has a handler.
+   *
+   * @param {ObjectState} ctx
+   */
   #shareAlarm(ctx) {
     if (this.alarm === Store.prototype.alarm || typeof this.alarm !== 'function') return;
     const subclass = (this.#subclassAlarm = new SubclassAlarm(ctx, this.#alarm, this.alarm));
@@ -155,7 +181,8 @@ export class Store extends DurableObject {
    * @param {Caller} caller
    * @param {string} path
    * @param {string} body
-   * @param {{ range?: Uint8Array } | SequenceNumber} [more] the same read in protobuf, or the place of a write
+   * @param {{ range?: Uint8Array } | SequenceNumber} [more] the same read in protobuf, or the sequence
+   *   number of a write
    */
   kvorumCall(caller, path, body, more = {}) {
     return this.#onTime(caller, mayStartLease(path, body), () => {
@@ -169,14 +196,18 @@ export class Store extends DurableObject {
     });
   }
 
-  /** @param {Caller} _ @param {SequenceNumber} sequenceNumber that of a write which has had to wait */
+  /**
+   * @param {Caller} _
+   * @param {SequenceNumber} sequenceNumber identifies a write that had to wait
+   */
   kvorumFollowUp(_, sequenceNumber) {
     return this.#arrivals.followUp(sequenceNumber);
   }
 
   /**
-   * Lets a call wait until the clock has caught up, if it needs that, or an earlier call does. A call of
-   * `ownStore` never waits: it may come from `blockConcurrencyWhile`, which holds timers back.
+   * Runs a call after the object's clock has caught up, if the call needs the right time, or an
+   * earlier call is waiting for it. A call of `ownStore` never waits, because it may come from
+   * `blockConcurrencyWhile`, which blocks timers.
    *
    * @template T
    * @param {Caller} caller
@@ -193,8 +224,8 @@ export class Store extends DurableObject {
   }
 
   /**
-   * Begins a restore or a deletion at its place among the writes of its client. The later ones then
-   * wait for it as those of all clients do.
+   * Begins a restore or a deletion in order with the writes of its client. Once it has begun, that
+   * client's later writes wait for it in the same way as those of all other clients.
    *
    * @param {Caller} caller
    * @param {SequenceNumber} sequenceNumber
@@ -208,7 +239,12 @@ export class Store extends DurableObject {
     return this.#onTime(caller, false, () => this.#arrivals.admit(sequenceNumber, inLane, options));
   }
 
-  /** @param {Caller} caller @param {string} path @param {string} body @param {Uint8Array} [range] */
+  /**
+   * @param {Caller} caller
+   * @param {string} path
+   * @param {string} body
+   * @param {Uint8Array} [range]
+   */
   async #call(caller, path, body, range) {
     try {
       if (path === WATCH || path === OBSERVE)
@@ -223,7 +259,8 @@ export class Store extends DurableObject {
       }
       return await this.#event(async () => {
         const running = await this.#run(caller.store);
-        // Only the Worker's own clients have no prefix, and so nothing to check.
+        // Pass a read in protobuf directly to the member if the caller has no prefix. Such a caller
+        // is the Worker itself, whose access needs no check.
         const isDirect = range && caller.prefix === undefined && running.host.runs;
         if (isDirect) return running.services.ask(METHODS.get.grpc, range, caller.user);
         return running.call(caller, path, body);
@@ -233,7 +270,12 @@ export class Store extends DurableObject {
     }
   }
 
-  /** @param {Caller} caller @param {ReadableStream} file @param {SequenceNumber} sequenceNumber @param {ReplaceOptions} [options] */
+  /**
+   * @param {Caller} caller
+   * @param {ReadableStream} file
+   * @param {SequenceNumber} sequenceNumber
+   * @param {ReplaceOptions} [options]
+   */
   kvorumRestore(caller, file, sequenceNumber, options) {
     const restore = () =>
       this.#inTurn((release) =>
@@ -242,26 +284,43 @@ export class Store extends DurableObject {
     return this.#beginAt(caller, sequenceNumber, restore, { hasStream: true });
   }
 
-  /** @param {Caller} caller @param {string} from @param {string} moment @param {SequenceNumber} sequenceNumber @param {ReplaceOptions} [options] */
+  /**
+   * @param {Caller} caller
+   * @param {string} from
+   * @param {string} moment
+   * @param {SequenceNumber} sequenceNumber
+   * @param {ReplaceOptions} [options]
+   */
   kvorumRestoreArchive(caller, from, moment, sequenceNumber, options) {
     const restore = () => this.#restoreArchive(caller.store, from, moment, options);
     return this.#beginAt(caller, sequenceNumber, restore);
   }
 
-  /** @param {string} store @param {string} from @param {string} moment @param {ReplaceOptions} [options] */
+  /**
+   * @param {string} store
+   * @param {string} from
+   * @param {string} moment
+   * @param {ReplaceOptions} [options]
+   */
   #restoreArchive(store, from, moment, options) {
     return this.#inTurn(async (release) => {
       const { archive } = settingsOf(this.options(from));
       if (!archive) throw noArchive(from);
       const failure = await this.#uploadChanges();
-      // A revision that is not uploaded would be taken from an earlier history.
+      // Fail if the upload has failed: a revision that is not in the archive would be taken from an
+      // earlier history.
       if (failure && from === store && Number(moment) > 0)
         throw new Error(`${failure}; ${NEEDS_UPLOAD}`);
       return this.#restore(store, fromArchive(this.env, archive, from, moment), release, options);
     });
   }
 
-  /** @param {Caller} caller @param {boolean} [onlyIfExists] @param {boolean} [restoresNext] a restore uploads by itself */
+  /**
+   * @param {Caller} caller
+   * @param {boolean} [onlyIfExists]
+   * @param {boolean} [restoresNext] whether a restore of this store follows, which does the upload
+   *   itself
+   */
   kvorumArchive(caller, onlyIfExists, restoresNext) {
     const { store, isOwn } = caller;
     const upload = async () => {
@@ -278,7 +337,11 @@ export class Store extends DurableObject {
     return this.#onTime(caller, false, () => answered(upload));
   }
 
-  /** @param {Caller} caller @param {SequenceNumber} sequenceNumber @param {ReplaceOptions} [options] */
+  /**
+   * @param {Caller} caller
+   * @param {SequenceNumber} sequenceNumber
+   * @param {ReplaceOptions} [options]
+   */
   kvorumDestroy(caller, sequenceNumber, options) {
     return this.#beginAt(caller, sequenceNumber, () => this.#destroy(options));
   }
@@ -295,7 +358,11 @@ export class Store extends DurableObject {
     })).finally(admit);
   }
 
-  /** Serves what RPC cannot: sockets, and the lines of a backup. @param {Request} request */
+  /**
+   * Serves what RPC cannot: sockets, and the lines of a backup.
+   *
+   * @param {Request} request
+   */
   async fetch(request) {
     try {
       const header = request.headers.get(CALLER_HEADER);
@@ -308,7 +375,8 @@ export class Store extends DurableObject {
       const caller = JSON.parse(decodeURIComponent(header));
       const { pathname } = new URL(request.url);
       if (pathname === RELAY) await this.#parts.ending.passed();
-      // A watch may follow a read of the old data, and so has to hear of the deletion.
+      // Watches do not wait for a deletion. A watch may follow a read of the old data, and so must
+      // be notified of it.
       else if (pathname !== WATCH) await this.#awaitDeletions(caller);
       const running = await this.#event(() => this.#run(caller.store), caller.isOwn);
       if (request.headers.has('Upgrade')) running.create();
@@ -336,7 +404,7 @@ export class Store extends DurableObject {
     upkeep.steps.onEvent();
     resident.touch();
     const isForMember = this.#alarm.onAlarm(isRetry, info?.scheduledTime);
-    // The check has set the next alarm, which tries again.
+    // A failure is only logged, because `check` has set the next alarm, which tries again.
     const tidied =
       registry.check() &&
       this.#event(async () => (await this.#runIfExists())?.presences.tidy()).catch((error) =>
@@ -371,13 +439,14 @@ export class Store extends DurableObject {
 
   /** @param {WebSocket} socket */
   async webSocketClose(socket) {
-    // A page may save as it leaves, and its writes may wait for memory, the member and the clock.
+    // Let the socket's last requests finish. A page may write just as it closes, and these writes
+    // may still be waiting for memory, the member or the clock.
     await this.#deliveries.get(socket);
     const served = this.#running?.sockets.served(socket);
     if (served) await settlesWithin(served, LAST_REQUESTS_MS);
     closeSocket(socket);
     const keys = presentKeys(socket);
-    // Only a waiter that leaves wakes the member.
+    // Start the member only for a socket that must leave the queue of a lock or an election.
     if ((this.#started && !this.#running?.isLost) || isWaiting(socket)) {
       const end = async () => (await this.#runIfExists())?.sockets.end(socket);
       await this.#event(end, isOwnSocket(socket));
@@ -392,7 +461,12 @@ export class Store extends DurableObject {
     return this.webSocketClose(socket);
   }
 
-  /** Holds a caller from outside back, because a deletion would end its `live()` for good. @param {Caller} caller */
+  /**
+   * Makes a caller from outside the Worker wait for pending deletions. Served now, its `live()`
+   * would be ended for good by the deletion.
+   *
+   * @param {Caller} caller
+   */
   async #awaitDeletions({ prefix }) {
     if (prefix !== undefined) await this.#deletions.passed();
   }
@@ -412,11 +486,16 @@ export class Store extends DurableObject {
     return resident.use(work);
   }
 
-  /** Starts the member unless it runs. @param {string} name */
+  /**
+   * Starts the member unless it runs.
+   *
+   * @param {string} name
+   */
   #run(name) {
     if (this.#running?.isLost) this.#stop();
     if (this.#started) return this.#started;
-    // The platform's errors pass, such as that for a daily limit.
+    // Retry a preparation that has failed, because the platform's errors can be temporary, such as
+    // that for a daily limit.
     this.#defect &&= prepare(this.ctx);
     if (this.#defect) throw this.#defect;
     const settings = settingsOf(this.options(name));
@@ -449,11 +528,12 @@ export class Store extends DurableObject {
    */
   async #uploadChanges() {
     if (!this.#archiveOptions()) return undefined;
-    // The memory comes first: a member that waits for it may be evicted.
+    // Reserve the memory before starting the member, which could be evicted during that wait.
     return transfer(this.#parts, 'upload', async () => {
       const running = await this.#runIfExists().catch((error) => refusal(error).text);
       if (typeof running !== 'object') return running;
-      // The store may have got its archive after its last change.
+      // Force an upload, because the archive may have been configured after the store's last
+      // change.
       if ((await running.revision().catch(() => Infinity)) > 1) running.archive?.onChange();
       const failure = await running.archive?.uploadChanges();
       if (!running.isLost) return failure;
@@ -461,13 +541,16 @@ export class Store extends DurableObject {
     });
   }
 
-  /** The options are not checked, so that a wrong one does not turn the archive off. */
+  /**
+   * Returns the option `archive` without validating the options, so that an error in another one
+   * does not turn the archive off.
+   */
   #archiveOptions() {
     const fields = readFields(this.ctx);
     try {
       return fields && this.options(fields.name).archive;
     } catch {
-      // Only a store with an archive plans uploads.
+      // `options()` has thrown. A scheduled upload still shows that the store has an archive.
       return fields?.uploadAt ? { required: !fields.isArchiveOptional } : undefined;
     }
   }
@@ -511,7 +594,12 @@ export class Store extends DurableObject {
     return answer;
   }
 
-  /** @param {string} name @param {import('./restore.js').Source} source @param {() => void} release @param {ReplaceOptions} [options] */
+  /**
+   * @param {string} name
+   * @param {import('./restore.js').Source} source
+   * @param {() => void} release
+   * @param {ReplaceOptions} [options]
+   */
   async #restore(name, source, release, options) {
     const settings = settingsOf(this.options(name));
     const archiveError = await transfer(this.#parts, 'restore', async () => {
@@ -524,26 +612,30 @@ export class Store extends DurableObject {
     release();
     const revision = await this.#parts.resident.hold(async () => {
       const running = await this.#run(name);
-      // From now on the newest moment in the archive is of the restored history.
+      // Schedule an upload, so that the newest state in the archive is that of the restored
+      // history.
       running.archive?.onChange();
       const restored = await revisionAfterExpiry(running);
-      // After a failure, the keys of presence go with the next arrival, or with their lease.
+      // If this fails, the keys of presence are deleted when the next client arrives, or when their
+      // lease expires.
       await settlesWithin(running.presences.dropRestored(), PRESENCE_WAIT_MS);
       return restored;
     });
-    // The alarm repeats an upload that fails.
+    // Ignore a failure, because the alarm retries the upload.
     await this.#uploadChanges().catch(() => {});
     return { revision, archiveError };
   }
 
   /**
-   * Stops the member, does the work before any other event, and tells all sockets about it.
+   * Stops the member, runs `work` while all other events are blocked, and closes all sockets with
+   * `reason`.
    *
    * @param {import('./calls.js').Answer} reason
    * @param {() => unknown} work
    */
   async #whileStopped(reason, work) {
-    // An error within `blockConcurrencyWhile` would reset the object, and lose its text.
+    // Return the error instead of throwing it. Thrown inside `blockConcurrencyWhile`, it would
+    // reset the object, and its message would be lost.
     const failure = await this.ctx.blockConcurrencyWhile(async () => {
       await this.#started?.catch(() => undefined);
       this.#stop();

@@ -1,5 +1,6 @@
-// The alarm of a subclass that has a method `alarm`. An object has only one alarm, so the subclass gets
-// methods on `ctx.storage` that keep its time in a table. The object's alarm rings at the earlier time.
+// The alarm of a subclass that has a method `alarm`. An object has only one alarm, so the alarm
+// methods of `ctx.storage` are replaced by ones that keep the subclass's time in a table. The
+// object's alarm is set to the earlier of the two times.
 
 import { schemaOf } from './record.js';
 
@@ -9,16 +10,24 @@ import { schemaOf } from './record.js';
  * @typedef {{ at: number | null, attempts: number }} Row after an attempt, `at` is the time of the next
  */
 
-/** An alarm that fails is repeated as the platform does it. */
+/** The first delay and the number of retries for an alarm that fails. They match the platform's. */
 const [RETRY_MS, RETRIES] = [2000, 6];
 
 export class SubclassAlarm {
   #ctx;
   #alarm;
   #handler;
-  /** @type {Row | null | undefined} The row once it is read; null if no alarm was ever set. */
+  /**
+   * The cached row: null if no alarm was ever set, and undefined until it is read.
+   *
+   * @type {Row | null | undefined}
+   */
   #row;
-  /** @type {(() => Promise<unknown>) | undefined} During a ring: does the store's work, once. */
+  /**
+   * Runs the store's own alarm work, at most once. Set while an alarm is being handled.
+   *
+   * @type {(() => Promise<unknown>) | undefined}
+   */
   ringStore;
 
   /** @param {ObjectState} ctx @param {import('./alarm.js').Alarm} alarm @param {Handler} handler */
@@ -76,7 +85,8 @@ export class SubclassAlarm {
     const once = (this.ringStore = () => (rung ??= ringStore()));
     try {
       if (isDue) {
-        // The store does not wait for the subclass. Its error is thrown below.
+        // Start the store's work now, so that it does not wait for the subclass. The `finally`
+        // block throws its error.
         once().catch(() => {});
         await this.#handler.call(object, { ...info, isRetry: retryCount > 0, retryCount });
         if (this.#saved?.attempts) this.#save({ at: null, attempts: 0 });
@@ -89,7 +99,10 @@ export class SubclassAlarm {
     }
   }
 
-  /** Whether the method only adds to the store's alarm, for example a log, and so expects each ring. */
+  /**
+   * Whether the subclass's method only wraps the store's own `alarm`, for example to log it. It
+   * must then be called for every alarm.
+   */
   get #isWrapper() {
     return !this.#saved && /\.alarm\b/.test(String(this.#handler));
   }

@@ -1,8 +1,10 @@
-// Signed tokens, and who a request comes from. A token is a JSON Web Token with HS256:
+// Signs and verifies tokens, and identifies the caller of a request. A token is a JSON Web Token
+// with HS256:
 //
 //   { "aud": "kvorum", "sub": STORE, "prefix": "board/", "access": "write", "exp": SECONDS }
 //
-// `limits`, `readPrefix` and `claims` are in `kvorum_limits`, `kvorum_read_prefix` and `kvorum_claims`.
+// `limits`, `readPrefix` and `claims` are in `kvorum_limits`, `kvorum_read_prefix` and
+// `kvorum_claims`.
 
 import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -17,11 +19,11 @@ import { checkLimits } from './limits.js';
 const AUDIENCE = 'kvorum';
 const HMAC = { name: 'HMAC', hash: 'SHA-256' };
 const SECRET_CHARACTERS = 32;
-/** The claims must fit into the attachment of a socket. */
+/** The size limit for claims, which must fit into the attachment of a socket. */
 const CLAIMS_BYTES = 2048;
 /** How far the clock of a server that signs `nbf` may be ahead of the Worker's. */
 const SKEW_MS = 5000;
-/** A letter, with or without an accent, or a digit. */
+/** Matches a prefix that ends without a separator: with a letter, an accent or a digit. */
 const BARE_END = /[\p{L}\p{M}\p{N}]$/u;
 
 /** The options that say what a caller may do. */
@@ -51,7 +53,11 @@ function checkSecret(secret) {
 const keyOf = (secret) =>
   crypto.subtle.importKey('raw', new TextEncoder().encode(secret), HMAC, false, ['sign', 'verify']);
 
-/** Returns the claims as a token would carry them. @param {unknown} claims */
+/**
+ * Returns the claims as a token would carry them.
+ *
+ * @param {unknown} claims
+ */
 function checkClaims(claims) {
   const isPlain = claims && [Object.prototype, null].includes(Object.getPrototypeOf(claims));
   const text = isPlain ? JSON.stringify(claims) : '';
@@ -78,7 +84,11 @@ function checkScope({ store, access, prefix = '', readPrefix, claims = {} }) {
   return { store, access, prefix, readPrefix, claims: checkClaims(claims) };
 }
 
-/** Refuses prefixes that probably give more than was meant. @param {Record<string, any>} scope */
+/**
+ * Refuses prefixes that probably grant more keys than was intended.
+ *
+ * @param {Record<string, any>} scope
+ */
 function checkPrefixesAreMeant(scope) {
   if ('prefix' in scope && scope.prefix === undefined) {
     throw new TypeError("prefix is undefined: for all keys, leave it out or give ''");
@@ -113,7 +123,8 @@ export async function signToken(secret, scope) {
     exp: Math.ceil(Date.now() / 1000 + scope.ttl),
     kvorum_read_prefix: readPrefix,
     kvorum_claims: scope.claims && own,
-    // Two tokens that are signed in one second must not share their count of writes.
+    // `jti` makes each token unique. Two tokens that are signed in the same second would otherwise
+    // be equal, and share one rate limit.
     ...(scope.limits !== undefined && {
       kvorum_limits: checkLimits(scope.limits, access),
       jti: crypto.randomUUID(),
@@ -164,7 +175,8 @@ async function verify(secrets, token) {
     const caller = { ...scope, expires: exp * 1000 };
     if (given === undefined) return caller;
     const limits = checkLimits(given, access);
-    // The last character of a signature has spare bits, so its text is no identity.
+    // Normalize the signature. Its last character has unused bits, so one token has several
+    // spellings, and each would get its own rate limit.
     limits.holder ??= toBase64(bytesOf(signature));
     return { ...caller, limits };
   } catch (error) {
@@ -209,7 +221,11 @@ export function admission(options) {
   };
 }
 
-/** Refuses pages of other origins, whose requests may carry their visitor's cookies. @param {Request} request */
+/**
+ * Refuses pages of other origins, whose requests may carry their visitor's cookies.
+ *
+ * @param {Request} request
+ */
 export function checkOrigin(request) {
   if (isFromOtherOrigin(request)) throw new EtcdError(Code.PermissionDenied, OTHER_ORIGIN);
 }

@@ -1,5 +1,5 @@
-// The application's own transactions on the object's storage. Their rollback undoes all that is saved
-// meanwhile, so the store must move no work into them.
+// Tracks the application's own transactions on the object's storage. A rollback undoes everything
+// that was saved meanwhile, so the store must not run its work inside one.
 
 import { Code } from '../../client/error.js';
 
@@ -9,7 +9,11 @@ export const IN_TRANSACTION = {
   text: 'kvorum: ownStore cannot write inside ctx.storage.transaction, whose rollback would undo an acknowledged write: write before or after it',
 };
 
-/** Returns a function that says whether such a transaction is open. @param {any} storage */
+/**
+ * Returns a function that says whether such a transaction is open.
+ *
+ * @param {any} storage
+ */
 export function watchTransactions(storage) {
   const transaction = storage.transaction.bind(storage);
   let open = 0;

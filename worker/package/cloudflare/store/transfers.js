@@ -1,4 +1,5 @@
-// Backups, restores and uploads. Each needs memory of the isolate, and alarms that renew its CPU time.
+// Transfers: backups, restores and uploads. Each reserves memory in the isolate, and keeps alarms
+// firing, which reset its CPU time limit.
 
 import { Code } from '../../client/error.js';
 import { errorLine } from '../../http/json.js';
@@ -20,7 +21,7 @@ const UNREAD = new TextEncoder().encode(
 );
 
 /**
- * Returns the function that ends the transfer.
+ * Waits for memory, and begins a transfer. Returns a function that ends it.
  *
  * @param {Parts} parts
  * @param {Kind} kind
@@ -31,7 +32,8 @@ async function begin({ ctx, resident, upkeep }, kind, pulse) {
   const dataBytes = kind === 'restore' ? Infinity : ctx.storage.sql.databaseSize;
   const leases = kind === 'restore' ? 0 : (upkeep.member?.host.leaseCount ?? 0);
   const release = await resident.beginTransfer(kind, dataBytes, leases);
-  // The alarm also removes the files of a restore that is killed.
+  // A restore sets its alarm at once, because that alarm also removes its files if the object is
+  // killed.
   const end = upkeep.beginTransfer(pulse, kind === 'restore' ? 0 : QUIET_MS);
   return () => {
     release();
@@ -55,14 +57,20 @@ export async function transfer(parts, kind, work) {
 }
 
 /**
- * Answers with a backup, which is a transfer until it is read, canceled or left unread.
+ * Responds with a backup. It counts as a transfer until it has been read, is canceled, or times out
+ * unread.
  *
  * @param {Parts} parts
- * @param {() => Promise<Running>} start starts the member, which may be evicted until there is memory
+ * @param {() => Promise<Running>} start starts the member; called only once there is memory,
+ *   because the member may be evicted during that wait
  * @param {Request} request
  */
 export async function backUp(parts, start, request) {
-  /** @type {ReadableStreamDefaultReader<Uint8Array> | undefined} Until the backup is left unread. */
+  /**
+   * The reader of the member's response. Cleared when the backup times out unread.
+   *
+   * @type {ReadableStreamDefaultReader<Uint8Array> | undefined}
+   */
   let reader;
   let readAt = Infinity;
   const end = await begin(parts, 'backup', () => {

@@ -1,5 +1,5 @@
-// The transport of a client in a Worker. Calls go by RPC. Whatever waits goes by a WebSocket, since
-// an open call would keep the object awake.
+// The transport of a client in a Worker. Calls use RPC. Streams and calls that wait for other
+// clients use a WebSocket, because a pending RPC call would keep the object from hibernating.
 
 import { abortable } from '../../client/abortable.js';
 import { PROTOBUF } from '../../client/encode.js';
@@ -11,10 +11,19 @@ import { resultOf, tooLarge, waits } from './calls.js';
 
 /** @implements {Transport} */
 export class StoreTransport {
-  /** @type {Transport['capabilities']} An object of 0.5.0 reads only the JSON. */
+  /**
+   * A read is offered both in protobuf and in JSON, because an object that runs 0.5.0 reads only
+   * the JSON.
+   *
+   * @type {Transport['capabilities']}
+   */
   capabilities = { isStore: true, order: 'lanes', takesProtobuf: 'offers' };
   #remote;
-  /** @type {Set<(error: Error) => void>} Each of these ends an open stream. */
+  /**
+   * Each of these ends an open stream.
+   *
+   * @type {Set<(error: Error) => void>}
+   */
   #streams = new Set();
   #isClosed = false;
 
@@ -64,7 +73,7 @@ export class StoreTransport {
     return { end };
   }
 
-  // A Worker lives for as long as its request.
+  // There is no process to keep alive: a Worker lives for as long as its request.
   hold() {}
 
   async close() {
@@ -72,7 +81,11 @@ export class StoreTransport {
     for (const fail of this.#streams) fail(closed());
   }
 
-  /** A waiter that closes its socket leaves the queue. @type {Transport['call']} */
+  /**
+   * Waits for a lock or an election over a socket. Closing the socket leaves the queue.
+   *
+   * @type {Transport['call']}
+   */
   #wait(path, request, signal, user) {
     /** @type {{ end(): unknown }} */
     let stream;
@@ -83,5 +96,5 @@ export class StoreTransport {
   }
 }
 
-// A watch ends for good with this code.
+// The code is `Aborted`, because a watch does not retry after that one.
 const closed = () => new EtcdError(Code.Aborted, 'this client is closed');

@@ -1,9 +1,13 @@
 // Runs the jobs for one name one after the other, and those for different names at the same time.
 
 export class Turns {
-  /** The jobs that wait or run. */
+  /** The number of jobs that are waiting or running. */
   size = 0;
-  /** @type {Map<string, Promise<unknown>>} By name, what resolves when its last job has ended. */
+  /**
+   * For each name, a promise that resolves when its last job has ended.
+   *
+   * @type {Map<string, Promise<unknown>>}
+   */
   #last = new Map();
 
   /**

@@ -1,11 +1,13 @@
-// The alarm of a store's object. It wakes the store for its schedule, and guards long work:
+// Schedules the alarm of a store's object. The alarm wakes the store for planned work, and is a
+// watchdog for long work:
 //
 //   long work begins ──► alarm in 2 s ──► renews the CPU time, or restarts the work after a kill
 //                             ▲              │ progress: again in 2 s
 //                             └──────────────┤ none: after twice the time, up to an hour
 //                                            ▼ at rest: the alarm of the schedule
 //
-// The platform repeats a failed alarm only six times, so each one sets the next before it works.
+// The platform repeats a failed alarm only six times, so each alarm sets the next one before it
+// does any work.
 
 import { REAL_TIME } from '../../client/time.js';
 import { readUpkeep, writeUpkeep } from './record.js';
@@ -21,7 +23,11 @@ const [PULSE_MS, BACKOFF_MAX_MS] = [2000, 3_600_000];
  */
 
 export class Upkeep {
-  /** @type {Member | undefined} The member, while it runs. */
+  /**
+   * The member, while it runs.
+   *
+   * @type {Member | undefined}
+   */
   member;
   steps;
   #ctx;
@@ -32,9 +38,13 @@ export class Upkeep {
   #finishedJobs = 0;
   #hasProgressed = false;
   #isSweeping = false;
-  /** @type {Set<() => void>} The transfers in progress, which each alarm calls. */
+  /**
+   * The callbacks of the transfers in progress. Each alarm calls them.
+   *
+   * @type {Set<() => void>}
+   */
   #transfers = new Set();
-  /** Lets an alarm return before its work ends, so that the next one can come. */
+  /** Lets the alarm handler return before its work has ended, so that the next alarm can fire. */
   #release = () => {};
 
   /**
@@ -58,12 +68,12 @@ export class Upkeep {
     });
   }
 
-  /** The generation of the store's file that a defragmentation has not reached yet, or 0. */
+  /** The generation of the store's file that a pending defragmentation is to create, or 0. */
   get requestedGeneration() {
     return this.#saved.requestedGeneration;
   }
 
-  /** Whether an alarm resumes the member's work if that is ended now. */
+  /** Whether an alarm would resume the member's work if the object were killed now. */
   get isGuarded() {
     return (this.#record?.attempts ?? 0) > 0;
   }
@@ -87,7 +97,7 @@ export class Upkeep {
     this.#alarm.reset();
   }
 
-  /** Guards the long work that there is, and notes its progress. */
+  /** Sets the watchdog alarm if there is long work, and records its progress. */
   review(isLong = false) {
     const { isBusy, requestedGeneration, finishedJobs } = this.member?.work() ?? {};
     if (finishedJobs && finishedJobs !== this.#finishedJobs) this.#recordProgress();
@@ -97,7 +107,10 @@ export class Upkeep {
     if (this.#tables.hasGarbage && !this.#isSweeping) this.#sweep();
   }
 
-  /** Sets the alarm for the schedule. Each change is a written row, so one that is too early stays. */
+  /**
+   * Sets the alarm for planned work. An alarm that is too early is left as it is, because each
+   * change costs a written row.
+   */
   plan() {
     const at = this.member?.alarmAt();
     if (typeof at === 'number') {
@@ -108,10 +121,11 @@ export class Upkeep {
   }
 
   /**
-   * Keeps alarms coming for work that has its own steps. Returns the function that ends them.
+   * Keeps alarms firing during a transfer, which runs its own steps. Returns a function that stops
+   * them.
    *
    * @param {() => void} pulse is called at each alarm
-   * @param {number} quietMs the time within which work ends without the cost of an alarm
+   * @param {number} quietMs the delay before the first alarm is set, so that short work needs none
    */
   beginTransfer(pulse, quietMs) {
     this.#transfers.add(pulse);
@@ -125,7 +139,7 @@ export class Upkeep {
   }
 
   /**
-   * Handles an alarm that has rung for the member.
+   * Handles an alarm that has fired for the member.
    *
    * @param {boolean} isRetry whether this alarm has failed before
    * @param {() => Promise<unknown>} wake starts the member, and resolves when it has no more steps
@@ -138,7 +152,8 @@ export class Upkeep {
       this.#save({ attempts: this.#hasProgressed ? 1 : attempts + 1 });
       this.#hasProgressed = false;
       this.#guard();
-      // A kill would roll the next alarm back with the step.
+      // Make the next alarm durable first. If a step killed the object, the alarm would be rolled
+      // back with it.
       await this.#ctx.storage.sync();
     }
     const released = new Promise((resolve) => {

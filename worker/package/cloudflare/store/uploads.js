@@ -1,6 +1,7 @@
-// The messages of which a store has only the first pieces. One outlasts its socket for a while, so that
-// its session can send the rest on the next. They share one budget, and the slowest gives way, so a
-// client cannot keep memory from others by trickling bytes.
+// Holds the messages of which a store has received only the first pieces. Such an upload outlives
+// its socket for a while, so that the session can send the rest on a new one. All uploads share one
+// memory budget, and the slowest is dropped first, so a client cannot block others by trickling
+// bytes.
 
 import { Assembly } from '../../client/pieces.js';
 import { DEADLINE_MS } from '../../client/protocol.js';
@@ -11,10 +12,18 @@ const ALL_BYTES = 4 * REQUEST_BYTES;
 const FIRST_ID = /^\[\{"id":(\d{1,15}),/;
 
 export class Uploads {
-  /** @type {Map<string, { assembly: Assembly, beganAt: number, receivedAt: number, isOvertaken?: boolean }>} By session. */
+  /**
+   * The unfinished upload of each session.
+   *
+   * @type {Map<string, { assembly: Assembly, beganAt: number, receivedAt: number, isOvertaken?: boolean }>}
+   */
   #open = new Map();
 
-  /** The first request in a session's unfinished message, and how much has arrived. @param {string} session */
+  /**
+   * The first request in a session's unfinished message, and how much has arrived.
+   *
+   * @param {string} session
+   */
   of(session) {
     const upload = this.#open.get(session);
     const text =
@@ -25,7 +34,13 @@ export class Uploads {
     return id ? { id: Number(id), offset: text.length } : undefined;
   }
 
-  /** Returns the message if this piece is its last. Throws if earlier ones are gone. @param {string} session @param {string} piece */
+  /**
+   * Adds a piece, and returns the whole message if this was its last. Throws if earlier pieces were
+   * dropped.
+   *
+   * @param {string} session
+   * @param {string} piece
+   */
   add(session, piece) {
     const now = Date.now();
     const { assembly = new Assembly(), beganAt = now } = this.#open.get(session) ?? {};
@@ -37,7 +52,12 @@ export class Uploads {
     return message;
   }
 
-  /** Notes a whole message. Its requests run, so `of` must not say that they have not arrived. @param {string} session */
+  /**
+   * Records that a complete message has arrived. Its requests will run, so `of` must no longer
+   * report an earlier upload, which the client would take as proof that they have not.
+   *
+   * @param {string} session
+   */
   noteWhole(session) {
     const upload = this.#open.get(session);
     if (upload) upload.isOvertaken = true;
@@ -55,5 +75,8 @@ export class Uploads {
   }
 }
 
-/** Those of all stores in this isolate, which share its memory. They outlast the eviction of a member. */
+/**
+ * The uploads of all stores in this isolate. They are global, because the stores share its memory,
+ * and an upload must survive the eviction of a member.
+ */
 export const uploads = new Uploads();

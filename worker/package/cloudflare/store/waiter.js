@@ -1,5 +1,6 @@
-// A socket that waits for a lock or an election, in the queue that crates/etcd/recipes/src/queue.rs
-// describes. The member's own recipe cannot resume: it would put the key again at each waking.
+// Serves a socket that waits for a lock or an election, in the queue that
+// crates/etcd/recipes/src/queue.rs describes. The member's own recipe is not used, because it
+// cannot resume after hibernation: it would put the key again each time.
 
 import { endOfPrefix, toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -27,10 +28,14 @@ import { deletionOf } from './rule.js';
 
 /** The TTL of the lease if the caller has none, as in etcd. */
 const LEASE_SECONDS = 60;
-/** A name must fit into the socket's attachment. */
+/** The size limit for a name, which must fit into the socket's attachment. */
 const NAME_BYTES = 4096;
 
-/** Returns the name of a lock or an election in base64. @param {unknown} field */
+/**
+ * Returns the name of a lock or an election in base64.
+ *
+ * @param {unknown} field
+ */
 export function checkQueueName(field) {
   const name = bytesOf(field ?? '');
   if (name.length > NAME_BYTES) {
@@ -74,7 +79,8 @@ export class Waiter {
     /** @type {string} */
     const lease = `${leaseId(request.lease ?? 0) || resultOf(await running.call(caller, '/v3/lease/grant', `{"TTL":${LEASE_SECONDS}}`)).ID}`;
     const value = path === CAMPAIGN ? request.value : undefined;
-    // The key goes unchecked when the socket closes, so one that exists needs the permission now.
+    // Check now that the caller may delete the key. It may already exist, and the deletion when the
+    // socket closes is not checked.
     await running.writes.check(caller, deletionOf(keyOf({ name, lease })));
     const { header, prev_kv: before } = await this.#write(caller, PUT, {
       key: keyOf({ name, lease }),
@@ -111,7 +117,7 @@ export class Waiter {
       compare: [{ key, target: 'MOD', mod_revision: queuedKey.written }],
       success: [{ request_delete_range: { key } }],
     };
-    // A key that cannot be deleted goes with its lease.
+    // Ignore errors: a key that cannot be deleted now expires with its lease.
     await this.#write({ user: this.#connection.caller.user }, TXN, txn).catch(() => {});
   }
 
@@ -154,7 +160,12 @@ export class Waiter {
     }
   }
 
-  /** Waits until one of the keys is deleted, or their history compacted. @param {string[]} keys @param {number} revision */
+  /**
+   * Waits until one of the keys is deleted, or their history compacted.
+   *
+   * @param {string[]} keys
+   * @param {number} revision
+   */
   async #deletion(keys, revision) {
     if (!this.#queuedKey) return;
     const { running, caller } = this.#connection;

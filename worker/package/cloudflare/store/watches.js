@@ -1,5 +1,5 @@
-// The watches of one socket. Each keeps the first revision that its client has not seen, and after
-// waking is created again from there, unnoticed by the client.
+// The watches of one socket. Each stores the first revision that its client has not seen. After
+// hibernation it is recreated from that revision, without the client noticing.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { WATCH, fieldOf, parseRequest } from './calls.js';
@@ -12,9 +12,12 @@ import { WATCH, fieldOf, parseRequest } from './calls.js';
  * @property {true} [isFragmented] is set while the client has only some fragments of an answer
  */
 
-/** The size of all requests of a socket's watches: an attachment has 16 KiB, also for the caller. */
+/**
+ * The limit for the total size of a socket's watch requests. An attachment has 16 KiB, and must
+ * also hold the caller.
+ */
 const STATE_BYTES = 10 * 1024;
-/** What a watch takes beside its request. */
+/** The overhead of a watch in the attachment, in addition to its request. */
 const WATCH_BYTES = 48;
 const CREATE = ['key', 'range_end', 'progress_notify', 'filters', 'prev_kv', 'fragment'];
 /** The ID in an answer for all watches of the session. */
@@ -35,7 +38,11 @@ export class Watches {
   #watches;
   /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
   #stream;
-  /** @type {Array<{ watch: Watch, isResumed: boolean }>} The watches whose creation is not confirmed yet. */
+  /**
+   * The watches whose creation is not confirmed yet.
+   *
+   * @type {Array<{ watch: Watch, isResumed: boolean }>}
+   */
   #pending = [];
   /** Whether the client waits for the answer to a progress request of its own. */
   #wantsProgress = false;
@@ -76,12 +83,14 @@ export class Watches {
   }
 
   resume() {
-    // The client would join its fragments with those of the repeated answer.
+    // A watch cannot resume between two fragments: the client would join those that it has with
+    // those of the repeated answer.
     if (this.#watches.some((watch) => watch.isFragmented)) {
       this.#connection.close(CUT_OFF);
       return;
     }
-    // The ID 0 asks for the next free one, so that watch is created first.
+    // Create the watch with the ID 0 first. In a request, 0 means the next free ID, which is 0 only
+    // at the start.
     for (const watch of this.#watches.toSorted(
       (a, b) => Number(b.id === '0') - Number(a.id === '0'),
     )) {
@@ -94,7 +103,11 @@ export class Watches {
     }
   }
 
-  /** Whether a progress request could advance the watches. @param {number} revision */
+  /**
+   * Whether a progress request could advance the watches.
+   *
+   * @param {number} revision
+   */
   lags(revision) {
     return (
       this.#watches.some(({ next }) => next <= revision) &&
@@ -115,7 +128,10 @@ export class Watches {
     this.#stream?.end();
   }
 
-  /** The member takes a resumed watch for one that begins in the future, and reports no progress for it. */
+  /**
+   * Answers a progress request itself if all watches are current, and returns whether it has. The
+   * member would not answer, because it takes a resumed watch for one that starts in the future.
+   */
   async #answerProgress() {
     const { running, caller } = this.#connection;
     const { code, text } = await running.ask('/v3/maintenance/status', '{}', caller.user);
@@ -187,7 +203,8 @@ export class Watches {
     const next = Number(header.revision) + 1;
     const advanced = this.#watches.filter((watch) => watch.next < next);
     for (const watch of advanced) watch.next = next;
-    // A store at rest sends no periodic notifications, and clients need them to resume after a restart.
+    // Send the notifications of `progress_notify` now. An idle store sends no periodic ones, and
+    // clients need them to resume after a restart.
     const notified = advanced.filter(({ create }) => create.progress_notify);
     const messages = notified.map(({ id }) =>
       JSON.stringify({ header, watch_id: id === '0' ? undefined : id }),

@@ -1,5 +1,5 @@
-// `store()` for the entry that runs only in Workers. It passes the platform's module on at each call,
-// because bundlers drop a module that has only side effects.
+// `store()` for the entry point that runs only in Workers. It registers the platform's module in
+// each call, and not on import, because bundlers drop a module that has only side effects.
 
 import * as platform from 'cloudflare:workers';
 

@@ -1,10 +1,11 @@
-// The writes that change a store's keys. The member gets them in the order of their arrival, although
-// some need other requests first:
+// The writes that change a store's keys. The member gets them in the order of their arrival,
+// although some need other requests first:
 //
 //   arrival ──► token ──► leases for a `ttl` ──► wait for earlier writes ──► rule ──► member
 //
-// A write usually frees the way as soon as the member has it. One that the rule checks waits until the
-// earlier ones are applied, and holds back the later ones until it is applied itself.
+// Usually the next write may proceed as soon as the member has received this one. A write that the
+// rule checks runs alone: it waits until the earlier ones are applied, and blocks the later ones
+// until it is applied itself.
 
 import { Code, EtcdError } from '../../client/error.js';
 import { WRITE, putsOf, withLeases } from '../../client/ttl.js';
@@ -18,16 +19,27 @@ import { Rule } from './rule.js';
  * @typedef {(request: string) => Promise<Answer>} Send
  */
 
-/** The puts in both branches of a member's largest transaction. Each may need a lease. */
+/**
+ * The most puts in a transaction with a `ttl`: as many as a member accepts in both branches. Each
+ * may need a lease.
+ */
 const PUTS_MAX = 256;
 
 export class Writes {
   #running;
   #rule;
   #chains;
-  /** @type {Promise<unknown>} Resolves when all writes so far have freed the way. */
+  /**
+   * Resolves when no earlier write blocks the next one.
+   *
+   * @type {Promise<unknown>}
+   */
   #last = Promise.resolve();
-  /** @type {Set<Promise<Answer>>} The writes that the member has not answered yet. */
+  /**
+   * The writes that the member has not answered yet.
+   *
+   * @type {Set<Promise<Answer>>}
+   */
   #pending = new Set();
 
   /**
@@ -41,19 +53,35 @@ export class Writes {
     this.#rule = allow && new Rule(running, allow);
   }
 
-  /** Holds all later writes back until this work has ended. @param {Promise<unknown>} work */
+  /**
+   * Holds all later writes back until this work has ended.
+   *
+   * @param {Promise<unknown>} work
+   */
   waitFor(work) {
     this.#last = Promise.allSettled([this.#last, work]).then(() => {});
   }
 
-  /** Makes a client's write, if its token allows it. @param {Caller} caller @param {string} path @param {string} body */
+  /**
+   * Makes a client's write, if its token allows it.
+   *
+   * @param {Caller} caller
+   * @param {string} path
+   * @param {string} body
+   */
   call(caller, path, body) {
     return this.#inOrder(caller, path, async (send) =>
       send(await this.#running.admit(caller, path, body)),
     );
   }
 
-  /** Makes a write that the store has built. @param {Writer} writer @param {string} path @param {string} body */
+  /**
+   * Makes a write that the store has built.
+   *
+   * @param {Writer} writer
+   * @param {string} path
+   * @param {string} body
+   */
   submit(writer, path, body) {
     return this.#inOrder(writer, path, (send) => send(body));
   }
@@ -71,7 +99,11 @@ export class Writes {
     /** @type {string[]} */
     const grantedLeases = [];
     const etcd = {
-      /** The other calls change no key, so they need no place in the order. @type {import('../../index.js').Client['call']} */
+      /**
+       * Makes the calls for the leases. They change no key, so they bypass the order of writes.
+       *
+       * @type {import('../../index.js').Client['call']}
+       */
       async call(name, message) {
         const body = JSON.stringify(message);
         if (name !== 'lease/grant')
@@ -93,13 +125,18 @@ export class Writes {
     }).catch(refusal);
   }
 
-  /** Throws if the rule would refuse this operation of a transaction now. @param {Caller} caller @param {object} operation */
+  /**
+   * Throws if the rule would refuse this operation of a transaction now.
+   *
+   * @param {Caller} caller
+   * @param {object} operation
+   */
   async check(caller, operation) {
     if (this.#rule?.appliesTo(caller)) await this.#rule.check(caller, [operation]);
   }
 
   /**
-   * Takes the next place in the order.
+   * Queues a write behind all earlier ones.
    *
    * @param {Writer} writer
    * @param {string} path
