@@ -38,7 +38,7 @@ function useType(as) {
 /**
  * @param {import('./index.js').Client | null | undefined} etcd
  * @param {import('./index.js').Data} key
- * @param {import('./index.js').LiveOptions<any, any>} [given]
+ * @param {import('./index.js').LiveOptions<false, any>} [given]
  */
 export function useLive(etcd, key, given = {}) {
   const options = checkOptions('live', given);

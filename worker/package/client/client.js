@@ -294,7 +294,7 @@ export class Client {
   #ofThisUser() {
     const { users, session } = this.#calls;
     if (!users) return this;
-    if (this.#pinned?.#calls.session !== session) {
+    if (!this.#pinned || this.#pinned.#calls.session !== session) {
       const outer = [...this.#closedBy, session.ended];
       this.#pinned = new Client(this.#way, undefined, this.#time, outer, this.#calls.pinned());
     }

@@ -37,7 +37,7 @@ export async function exportOf(etcd, name, hash, options, pageSize) {
     throw new TypeError(`the prefix of an export is text or bytes, and not ${shown(prefix)}`);
   const probe = { key: toBase64(prefix) || 'AA==', count_only: true };
   const { header } = await etcd.call('kv/range', probe, { signal });
-  const listing = etcd.list(prefix, { bytes: true, pageSize, signal });
+  const listing = etcd.list(/** @type {any} */ (prefix), { bytes: true, pageSize, signal });
   const pairs = listing[Symbol.asyncIterator]();
   // The first page fixes the revision, and holds it against compactions.
   const first = await pairs.next();

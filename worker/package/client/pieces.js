@@ -19,6 +19,7 @@ export const isPiece = (message) => message[0] === '#';
  * Yields a small message whole, and a large one in pieces, starting at `offset`.
  *
  * @param {string} message
+ * @returns {Generator<string, void, void>}
  */
 export function* piecesOf(message, offset = 0) {
   if (message.length <= PIECE_BYTES) return yield message;

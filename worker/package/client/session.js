@@ -336,7 +336,7 @@ export class Session {
    * grant for a `ttl` change no key, so their errors have `notApplied`, and the read is retried if
    * it times out. Other servers may run the whole write in that request.
    *
-   * @param {Call} call
+   * @param {Call & { path: string }} call
    * @param {Write} write
    */
   #sendStep(call, write) {

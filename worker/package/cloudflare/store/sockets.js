@@ -483,7 +483,7 @@ export class Connection {
     // Start waiting for the clock on arrival, so that queued requests share one wait.
     const onTime = mayStartLease(this.path, text) && this.running.loop.catchUp();
     this.#last = this.#last
-      .then(() => onTime)
+      .then(() => onTime || undefined)
       .then(() => this.#serve(text))
       .catch((error) => this.close(refusal(error)));
     await this.#last;

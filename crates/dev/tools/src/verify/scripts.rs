@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use super::{fail_if_any, lines};
 use crate::packaging::{constants, error_kinds, generated};
@@ -14,6 +14,10 @@ use crate::{root, run};
 /// The list of scripts that are exempt from the checks, one per line. Lines that start with `#` are
 /// comments.
 const OLDER: &str = "tests/older-scripts.txt";
+
+/// A script with a type error. After a syntax error in any file, also in an older script, tsc checks
+/// no types, and only the lack of this error shows that.
+const PROBE: &str = "target/type-error.js";
 
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
@@ -34,14 +38,16 @@ pub(super) fn check() -> Result<()> {
     let options = ["--noEmit", "--allowJs", "--checkJs", "--strict", "--skipLibCheck"];
     let target = ["--target", "es2023", "--module", "esnext", "--moduleResolution", "bundler"];
     let types = ["--typeRoots", "tests/node_modules/@types", "--types", "node"];
+    fs::write(root::path(PROBE), "export const length = (1).length;\n").context(PROBE)?;
     let mut tsc = program("tsc");
-    tsc.args(["--pretty", "false"]).args(options).args(target).args(types).args(shipped);
+    tsc.args(["--pretty", "false"]).args(options).args(target).args(types).args(shipped).arg(PROBE);
     let output = tsc.output().context("cannot start tsc")?;
     let report = String::from_utf8_lossy(&output.stdout);
     if !output.status.success() && (report.is_empty() || !output.stderr.is_empty()) {
         bail!("tsc failed ({}): {}", output.status, String::from_utf8_lossy(&output.stderr));
     }
-    fail_if_any(new_errors(&report, &older))
+    ensure!(report.contains(PROBE), "tsc has stopped before it checked any types:\n{report}");
+    fail_if_any(new_errors(&report, &format!("{older}\n{PROBE}")))
 }
 
 /// Formats the new scripts.
