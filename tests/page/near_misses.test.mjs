@@ -189,3 +189,43 @@ scene('a lesson inherits no command and no picked member from the last one', asy
   await run(`watch weather --endpoints=member://2 --rev=${revision}`);
   await done(new RegExp(`reported the change at revision ${revision}\\.`));
 });
+
+scene('a lesson about three members does not go on with two', async (stage) => {
+  const { learner, tab, run, at, hint, done, solve } = await open(stage, 'members');
+  await solve();
+  await at('Remove it first').then(solve);
+  await at('Add a learner');
+  for (const title of ['Kill the leader', 'Lose the majority', 'A put and its quorum']) {
+    await tab.section('Learn');
+    await press(tab, title);
+    await learner.guess();
+    await hint(/needs three members/);
+  }
+  await run('put colour red');
+  await tab.says('.goals', /^Not done: colour is written/);
+  await learner.startAgain();
+  await solve();
+  await done(/two of three/);
+  assert.equal((await learner.members()).length, 3);
+});
+
+scene('the revision to compact is that of the last put', async (stage) => {
+  const { tab, run, at, done, solve } = await open(stage, 'compaction');
+  await run('put diary monday', 'put diary tuesday');
+  await tab.says('[data-step=now] h3', /^Compact it/);
+  const { revision } = JSON.parse(await run('put diary wednesday -w json')).header;
+  await at('Compact it');
+  await tab.says('[data-step=now] > p', new RegExp(`up to revision ${revision},`));
+  await solve();
+  await done(/diary is still wednesday/);
+});
+
+scene('a put that fails while a member is cut off gets a hint', async (stage) => {
+  const { run, at, hint, solve } = await open(stage, 'reads');
+  await solve();
+  await at('Leave one').then(solve);
+  await at('Write again');
+  // This put fails whichever member gets it.
+  await run('put news new --lease=1');
+  await hint(/That put has failed/);
+});
