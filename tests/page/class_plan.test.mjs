@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { rm } from 'node:fs/promises';
 
 import { certify } from '../lib/certificate.mjs';
 import { need } from '../lib/env.mjs';
@@ -238,6 +239,92 @@ scene(
     await tab.page.goto(line.url);
     await tab.member(newest, { role: 'follower', place: /in this tab/ });
     assert.deepEqual(Object.keys(await tab.cards()), ['1', '2', '3', newest]);
+  },
+  { timeout: 600_000 },
+);
+
+scene(
+  'the open tab of an earlier guest prevents neither a wipe nor a new cluster',
+  async (stage) => {
+    stage.expects(...HUB_GONE);
+    const hub = await stage.hub();
+    let teacher = await open(await stage.browser(hub), '/', PROJECTOR);
+    const browser = await stage.browser(hub);
+    const startAnew = async (guest) => {
+      await teacher.says('main', /last week|this week/);
+      await press(teacher, 'Start a new cluster here');
+      await press(teacher, 'Start a new cluster');
+      await guest.says(WELCOME, /belongs to an earlier cluster/);
+    };
+    const hasMember = () => ctl(hub, 'get', 'k', '--consistency=s').then(() => true);
+    const follow = async () => {
+      await teacher.leader();
+      const link = await ctl(hub, 'member', 'invite');
+      const tab = await open(browser, `/${new URL(link.trim()).hash}`, PHONE);
+      await tab.says(WELCOME, IS_IN);
+      return tab;
+    };
+    const old = await follow();
+    await put(old, 'last week');
+    await teacher.section('Data');
+    await press(teacher, 'Wipe');
+    await press(teacher, 'Wipe it');
+    await old.says(WELCOME, /belongs to an earlier cluster/);
+
+    // The old member takes the free name, before the teacher comes back.
+    await old.page.reload();
+    await until('the old cluster', hasMember);
+    await teacher.page.goto(hub.url);
+    await startAnew(old);
+
+    const next = await follow();
+    await put(next, 'this week');
+    assert.doesNotMatch(await ctl(hub, 'get', '', '--prefix'), /last week/);
+    assert.deepEqual((await directories(next)).sort(), [memberOf(old), memberOf(next)].sort());
+
+    // On another laptop, the teacher has neither the hub's directory nor the voters.
+    await teacher.close();
+    await hub.kill();
+    await rm(hub.dir, { recursive: true });
+    await hub.start();
+    await until('the old cluster', hasMember);
+    teacher = await open(await stage.browser(hub), '/', PROJECTOR);
+    await startAnew(next);
+    await put(await follow(), 'next week');
+  },
+  { timeout: 600_000 },
+);
+
+scene(
+  'a guest that a full cluster has replaced comes back only by its button',
+  async (stage) => {
+    const hub = await stage.hub();
+    const teacher = await open(await stage.browser(hub), '/', PROJECTOR);
+    await teacher.leader();
+    await teacher.section('Keys');
+    const link = (await ctl(hub, 'member', 'invite', '--uses', '50')).trim();
+    const others = Array.from({ length: 36 }, (_, at) => `Student${at}`);
+    await startGuests(stage, link, others);
+    const browser = await stage.browser(hub);
+    const first = await open(browser, `/${new URL(link).hash}`, PHONE);
+    await first.says(WELCOME, IS_IN);
+    const [name, query] = [memberOf(first), new URL(first.page.url()).search];
+    await first.close();
+    const last = await startGuests(stage, link, ['Last']);
+    const isListed = async () => (await ctl(hub, 'member', 'list')).includes(name);
+    assert.equal(await isListed(), false);
+
+    last.kill('SIGKILL');
+    const tab = await open(browser, `/${query}${new URL(link).hash}`, PHONE);
+    await tab.says(WELCOME, /was removed/);
+    await tab.page.reload();
+    await tab.says(WELCOME, /was removed/);
+    await tab.page.goto(link);
+    await tab.says(WELCOME, /was removed/);
+    assert.equal(await isListed(), false);
+    await press(tab, 'Join again');
+    await tab.says(WELCOME, IS_IN);
+    assert.deepEqual((await directories(tab)).sort(), [name, memberOf(tab)].sort());
   },
   { timeout: 600_000 },
 );

@@ -16,6 +16,9 @@
 //! formed is admitted, and its peers accept or refuse it. While a change is being saved,
 //! registrations are queued.
 //!
+//! Guests without a vote do not prevent a release, because a tab that somebody has left open would
+//! otherwise keep the name for ever. They are refused instead.
+//!
 //! `Rebind` lists the members that the console's page runs, by name and boot (one run of a member).
 //! Any client in the room could forge this list. So each page presents a secret on all its
 //! connections, and a listed member counts only if it presented the same secret as the console.
@@ -112,7 +115,7 @@ impl Room {
     }
 
     /// Handles a console's request to release the name. It is refused if members of the bound
-    /// cluster run outside the console's page.
+    /// cluster run outside the console's page. Guests count only if that page is a guest's too.
     pub(crate) fn rebind(
         &mut self,
         console: u64,
@@ -148,9 +151,12 @@ impl Room {
         let owns =
             |p: &MemberIdentity| self.bound.is_some() && p.formed.map(|(c, _)| c) == self.bound;
         let owners = || self.members.iter().filter(|(_, member)| owns(&member.identity));
-        let runs_elsewhere =
-            |(conn, member): &(&u64, &Member)| !self.is_listed(hosted, **conn, &member.identity);
-        if let Some((_, member)) = owners().find(runs_elsewhere) {
+        let is_own =
+            |(conn, member): &(&u64, &Member)| self.is_listed(hosted, **conn, &member.identity);
+        let own = || owners().filter(is_own).map(|(_, member)| member);
+        let is_page_of_guest = own().next().is_some() && own().all(Member::is_guest);
+        let mut others = owners().filter(|owner| !is_own(owner)).map(|(_, member)| member);
+        if let Some(member) = others.find(|member| is_page_of_guest || !member.is_guest()) {
             let name = &member.identity.name;
             return Some(format!(
                 "member {name:?} of this cluster runs elsewhere; stop it there first"
@@ -158,7 +164,7 @@ impl Room {
         }
         // At a public hub anybody can register as a console, so the page must prove ownership by
         // running at least one member of the bound cluster.
-        let lacks_proof = self.public && self.bound.is_some() && owners().next().is_none();
+        let lacks_proof = self.public && self.bound.is_some() && own().next().is_none();
         lacks_proof.then(|| {
             "on a public hub, only a page that runs a cluster's members can release its name".into()
         })
@@ -198,6 +204,7 @@ impl Room {
                     out.send(console, &Frame::Rebound { reason: String::new() });
                 }
                 self.close_evicted(out);
+                self.close_guests(out);
             }
         }
         self.admit_waiting(out);
@@ -211,6 +218,16 @@ impl Room {
         let conns: Vec<u64> = members.map(|(conn, _)| *conn).collect();
         for conn in conns {
             let reason = format!("the name {:?} was given to a new cluster", self.name);
+            out.refuse(conn, Refusal::new(CloseCode::Rebound, reason));
+            self.leave(conn, out);
+        }
+    }
+
+    /// Refuses the guests of the cluster that has lost the name. They do not connect again.
+    fn close_guests(&mut self, out: &mut Outputs) {
+        let guests = self.members.iter().filter(|(_, member)| member.is_guest());
+        for conn in Vec::from_iter(guests.map(|(conn, _)| *conn)) {
+            let reason = "another cluster has this address now, or this one was wiped";
             out.refuse(conn, Refusal::new(CloseCode::Rebound, reason));
             self.leave(conn, out);
         }

@@ -43,7 +43,7 @@ fn is_ahead_of(member: &Member, other: &Member) -> bool {
         return false;
     };
     // A guest at rest gets no heartbeats, so it still names a leader that the voters have lost.
-    let is_current = !member.is_observer || other.is_observer;
+    let is_current = !member.is_observer() || other.is_observer();
     term > report.term || is_current && term_of_leader(other).is_none()
 }
 

@@ -56,12 +56,23 @@ pub(crate) struct Member {
     pub(crate) identity: MemberIdentity,
     /// The member's latest status report, and its encoded frame for new consoles.
     pub(crate) report: Option<(MemberReport, Bytes)>,
-    /// Whether the member has no vote, according to that report.
-    pub(crate) is_observer: bool,
     pub(crate) sessions: MemberSessions,
     /// Whether the queue of its connection is nearly full. Consoles then cannot send it anything.
     pub(crate) full: bool,
     liveness: Liveness,
+}
+
+impl Member {
+    /// Whether the member has no vote, according to its report.
+    pub(crate) fn is_observer(&self) -> bool {
+        self.report.as_ref().is_some_and(|(report, _)| report.observers.contains(&report.name))
+    }
+
+    /// Whether the member is a guest without a vote, according to its report.
+    pub(crate) fn is_guest(&self) -> bool {
+        let report = self.report.as_ref();
+        self.is_observer() && report.is_some_and(|(report, _)| report.guests.contains(&report.name))
+    }
 }
 
 /// Whether a member answers the frames of its peers: see [`Room::check_liveness`].
@@ -220,14 +231,7 @@ impl Room {
                 let sessions = MemberSessions::default();
                 let identity = identity.clone();
                 let liveness = Liveness::default();
-                let member = Member {
-                    identity,
-                    report,
-                    is_observer: false,
-                    sessions,
-                    full: false,
-                    liveness,
-                };
+                let member = Member { identity, report, sessions, full: false, liveness };
                 self.members.insert(conn, member);
             }
         }
@@ -364,12 +368,13 @@ impl Room {
             return Err(Refusal::malformed("a report of another member"));
         }
         if let Some(member) = self.members.get_mut(&conn) {
-            member.is_observer = report.observers.contains(&report.name);
-            // The relay reads no more of the decoded lists, so they are not kept.
+            // The relay reads only the member's own name in the lists, so the rest is not kept.
+            let own =
+                |names: &[String]| names.iter().find(|it| **it == report.name).cloned().into_iter();
             let report = MemberReport {
                 peers: Default::default(),
-                observers: Default::default(),
-                guests: Default::default(),
+                observers: own(&report.observers).collect(),
+                guests: own(&report.guests).collect(),
                 entries: Default::default(),
                 ..report
             };

@@ -31,7 +31,7 @@ pub enum Notice {
         /// The names of these members.
         awaited: Vec<String>,
     },
-    /// The cluster's data is not in this browser, and the cluster does not run elsewhere.
+    /// The cluster's data is not in this browser, and no voter runs elsewhere.
     Away {
         /// Whether this browser has the data of an earlier cluster with the same name.
         has_older_cluster: bool,
@@ -108,7 +108,13 @@ fn members_notice(situation: &Situation) -> Option<Notice> {
     let running = all.iter().filter(|(_, card)| card.state.runs()).count();
     let has_no_data = |card: &Card| matches!(card.state, State::Away | State::Lost);
     let is_away = |card: &Card| card.state == State::Away && card.location != Location::Unknown;
-    if running == 0 && all.iter().any(|(_, card)| is_away(card)) {
+    // The guests of other browsers do not keep a cluster alive: they cannot write without voters.
+    let keeps_alive = |(name, card): &(String, Card)| match situation.observers.contains(name) {
+        true => matches!(card.location, Location::Here | Location::OtherTab),
+        false => card.state.runs(),
+    };
+    let is_deserted = running == 0 || !all.iter().any(keeps_alive);
+    if is_deserted && all.iter().any(|(_, card)| is_away(card)) {
         return Some(Notice::Away { has_older_cluster: situation.has_older_cluster });
     }
     let in_other_tab = all.iter().any(|(_, card)| card.location == Location::OtherTab);
@@ -303,6 +309,19 @@ mod tests {
         assert_eq!(notices(&away), [Notice::Away { has_older_cluster: true }]);
         let running = with([State::Leader, State::Follower, State::Away]);
         assert_eq!(notices(&running), []);
+    }
+
+    #[test]
+    fn a_guest_of_another_browser_does_not_hide_the_way_to_a_new_cluster() {
+        let beside_guest = |location| {
+            let mut situation =
+                Situation { observers: vec!["Ada".into()], ..with([State::Away; 3]) };
+            situation.cards.push(("Ada".into(), Card { location, ..card(State::Follower) }));
+            notices(&situation)
+        };
+        let away = Notice::Away { has_older_cluster: false };
+        assert_eq!(beside_guest(Location::OtherBrowser), [away]);
+        assert!(matches!(beside_guest(Location::Here)[..], [Notice::NoMajority { .. }]));
     }
 
     #[test]

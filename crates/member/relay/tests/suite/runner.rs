@@ -104,6 +104,9 @@ enum Command {
         formed: Option<String>,
         #[arg(key)]
         leader: Option<String>,
+        /// The member is a `guest` without a vote, a `voting-guest` or a `learner`.
+        #[arg(key)]
+        rank: Option<String>,
     },
     /// Console to member; the body is text.
     Ask { conn: u64, session: u64, body: String },
@@ -235,9 +238,16 @@ impl Runner {
                 let route = Route::Members { cluster, from, from_boot, to, to_boot, counter: 1 };
                 (conn, Frame::Peer { route, body: body.as_bytes() })
             }
-            Command::Report { conn, role, member, boot, formed, leader } => {
+            Command::Report { conn, role, member, boot, formed, leader, rank } => {
                 let ids = formed.as_deref().map(parse_formed).transpose()?;
-                (conn, Frame::Report(report(member, parse_boot(boot)?, ids, role, leader)?))
+                let mut report = report(member, parse_boot(boot)?, ids, role, leader)?;
+                if let Some("guest" | "learner") = rank.as_deref() {
+                    report.observers.push(member.clone());
+                }
+                if let Some("guest" | "voting-guest") = rank.as_deref() {
+                    report.guests.push(member.clone());
+                }
+                (conn, Frame::Report(report))
             }
             Command::Ask { conn, session, body } => {
                 (conn, Frame::Client { session: *session, body: body.as_bytes() })
