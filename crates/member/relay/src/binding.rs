@@ -16,8 +16,9 @@
 //! formed is admitted, and its peers accept or refuse it. While a change is being saved,
 //! registrations are queued.
 //!
-//! Guests without a vote do not prevent a release, because a tab that somebody has left open would
-//! otherwise keep the name for ever. They are refused instead.
+//! A tab that somebody has left open must not keep the name for ever. So guests without a vote do
+//! not prevent a release by the page of a voter, nor by any page if only guests have bound the
+//! name. They are refused instead. Otherwise they keep the name for voters that are away.
 //!
 //! `Rebind` lists the members that the console's page runs, by name and boot (one run of a member).
 //! Any client in the room could forge this list. So each page presents a secret on all its
@@ -48,6 +49,16 @@ pub(crate) enum BindingChange {
         /// The members of the console's page, which are evicted once the change is saved.
         hosted: BTreeSet<HostedMember>,
     },
+}
+
+/// The members that stand behind a binding.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum BoundBy {
+    /// A member that is no mere guest has reported, or the binding was saved by an earlier run.
+    #[default]
+    Cluster,
+    /// Only guests without a vote have reported since the name was bound.
+    Guests,
 }
 
 impl Room {
@@ -115,7 +126,7 @@ impl Room {
     }
 
     /// Handles a console's request to release the name. It is refused if members of the bound
-    /// cluster run outside the console's page. Guests count only if that page is a guest's too.
+    /// cluster run outside the console's page, except for guests as described above.
     pub(crate) fn rebind(
         &mut self,
         console: u64,
@@ -130,7 +141,7 @@ impl Room {
         let page = self.page_secret(console);
         let key = |(name, boot)| page.map(|page| (page, name, boot));
         let hosted = hosted.into_iter().filter_map(key).collect();
-        if let Some(reason) = self.release_refusal(&hosted) {
+        if let Some(reason) = self.release_refusal(console, &hosted) {
             out.send(console, &Frame::Rebound { reason });
             return Ok(());
         }
@@ -144,7 +155,7 @@ impl Room {
     }
 
     /// The reason why the name cannot be released now; `None` if it can.
-    fn release_refusal(&self, hosted: &BTreeSet<HostedMember>) -> Option<String> {
+    fn release_refusal(&self, console: u64, hosted: &BTreeSet<HostedMember>) -> Option<String> {
         if self.saving.is_some() {
             return Some("the owner of this name is being changed; try again".into());
         }
@@ -154,9 +165,12 @@ impl Room {
         let is_own =
             |(conn, member): &(&u64, &Member)| self.is_listed(hosted, **conn, &member.identity);
         let own = || owners().filter(is_own).map(|(_, member)| member);
-        let is_page_of_guest = own().next().is_some() && own().all(Member::is_guest);
+        let outranks_guests = match own().next() {
+            Some(_) => !own().all(Member::is_guest),
+            None => self.bound_by == BoundBy::Guests && self.page_secret(console).is_some(),
+        };
         let mut others = owners().filter(|owner| !is_own(owner)).map(|(_, member)| member);
-        if let Some(member) = others.find(|member| is_page_of_guest || !member.is_guest()) {
+        if let Some(member) = others.find(|member| !(outranks_guests && member.is_guest())) {
             let name = &member.identity.name;
             return Some(format!(
                 "member {name:?} of this cluster runs elsewhere; stop it there first"
@@ -194,7 +208,7 @@ impl Room {
         match self.saving.take() {
             None => return,
             Some(BindingChange::Bind(cluster)) => {
-                self.bound = Some(cluster);
+                (self.bound, self.bound_by) = (Some(cluster), BoundBy::Guests);
                 self.evicted.clear();
             }
             Some(BindingChange::Release { console, hosted }) => {

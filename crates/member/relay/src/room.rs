@@ -10,7 +10,7 @@ use api::noise::Entropy;
 use api::report::MemberReport;
 
 use crate::ROOM_MEMBERS;
-use crate::binding::{BindingChange, HostedMember};
+use crate::binding::{BindingChange, BoundBy, HostedMember};
 use crate::choice::term_of_leader;
 use crate::io::AccessPolicy;
 use crate::member_keys::NamedKey;
@@ -36,6 +36,7 @@ pub(crate) struct Room {
     pub(crate) policies: BTreeMap<u64, AccessPolicy>,
     /// The cluster that owns the name durably.
     pub(crate) bound: Option<ClusterId>,
+    pub(crate) bound_by: BoundBy,
     /// The change of `bound` that is being saved.
     pub(crate) saving: Option<BindingChange>,
     /// Registrations that are queued until `saving` has ended. A member that registers again is in
@@ -381,6 +382,9 @@ impl Room {
             let before = term_of_leader(member);
             member.report = Some((report, bytes.clone()));
             member.sessions.was_cut_off &= term_of_leader(member) <= before;
+            if member.identity.formed.is_some() && !member.is_guest() {
+                self.bound_by = BoundBy::Cluster;
+            }
             for console in self.consoles.keys() {
                 out.send_encoded(*console, bytes.clone());
             }
