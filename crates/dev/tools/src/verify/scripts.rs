@@ -15,8 +15,8 @@ use crate::{root, run};
 /// comments.
 const OLDER: &str = "tests/older-scripts.txt";
 
-/// A script with a type error. After a syntax error in any file, also in an older script, tsc checks
-/// no types, and only the lack of this error shows that.
+/// A script with a type error. After a syntax error in any file, also in an older script, tsc
+/// checks no types, and only the lack of this error shows that.
 const PROBE: &str = "target/type-error.js";
 
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
