@@ -42,6 +42,9 @@ scene('a link is shown only to its user, until the logout', async (stage) => {
   await button(tab, 'Log in').waitFor();
   await tab.page.locator(FIELD).waitFor({ state: 'detached' });
   await logIn(tab, 'root', 'pw');
+  // A page that has learnt of the users before the reload has no link left, and a closed panel.
+  const opener = button(tab, 'Invite');
+  if ((await opener.getAttribute('aria-expanded')) === 'false') await opener.click();
   await press(tab, 'Make a link');
   const link = await tab.page.locator(FIELD).inputValue();
   await tab.page.reload();
