@@ -95,10 +95,15 @@ async function queueTwo(learner) {
   while ((await locks(learner).count()) < 2) await learner.run('lock door');
 }
 
+/** If the second client was not waiting yet when the first stopped, the hint says to try again. */
 async function handOver(learner) {
-  await queueTwo(learner);
-  await learner.page.locator('.near-miss').waitFor({ state: 'detached' });
-  await locks(learner).first().click();
+  const hint = learner.page.locator('.near-miss');
+  do {
+    await queueTwo(learner);
+    await hint.waitFor({ state: 'detached' });
+    await locks(learner).first().click();
+    await learner.page.locator('.near-miss, .lessons .over').first().waitFor();
+  } while (await learner.step());
 }
 
 const inHealth = (verb) => async (learner) => {
