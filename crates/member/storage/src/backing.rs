@@ -55,7 +55,7 @@ pub(crate) struct FileState {
     /// The length of the file that redb sees.
     length: AtomicU64,
     /// The length that the file keeps although redb has cut off free pages. redb would only grow it
-    /// again by a whole region, for which the disk may have no space by then.
+    /// again by doubling or by a whole region, for which the disk may have no space by then.
     kept: AtomicU64,
     /// The size of the file's [`regions`] if they are small, or 0.
     step: AtomicU64,
@@ -120,6 +120,11 @@ impl FileState {
 
     pub(crate) fn length(&self) -> u64 {
         self.length.load(Ordering::Relaxed).max(self.kept.load(Ordering::Relaxed))
+    }
+
+    /// Keeps the file at least as long as it is now, whatever redb cuts off.
+    pub(crate) fn keep_length(&self) {
+        self.kept.store(self.length(), Ordering::Relaxed);
     }
 
     pub(crate) fn step(&self) -> Option<u64> {
@@ -377,7 +382,7 @@ impl<F: File + Send + Sync + 'static> redb::StorageBackend for Backing<F> {
         let FileState { kept, is_changing, .. } = &*self.file_state;
         let (old, is_rollback) = (self.file_state.length(), is_changing.load(Ordering::Relaxed));
         if self.file_state.step().is_some_and(|step| old > step) && length < old && !is_rollback {
-            kept.store(old, Ordering::Relaxed);
+            self.file_state.keep_length();
         }
         match self.file.set_len(length.max(kept.load(Ordering::Relaxed)) + SHIFT) {
             Err(error) if error.kind == FileErrorKind::NoSpace => self.file_state.set_full(),

@@ -5,7 +5,8 @@ use sim::upkeep::simulate;
 
 #[test]
 fn a_full_store_is_freed_by_a_deletion_and_files_stay_bounded() {
-    for seed in (0..12).chain([20]) {
+    // 20 strands a server. 370 restarts a full store, whose file cannot be extended.
+    for seed in (0..12).chain([20, 370]) {
         let outcome = simulate(seed, &[Kind::Role]);
         if let Err(failure) = outcome.result {
             panic!("{}\nseed {seed}: {failure}", outcome.trace.join("\n"));

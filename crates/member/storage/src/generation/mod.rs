@@ -113,13 +113,15 @@ impl Generation {
 
     /// Closes a generation that has no readers.
     pub(crate) fn close(self) -> Result<(), FileError> {
-        let database = Arc::into_inner(self.database);
+        let (database, file_state) = (self.database.clone(), self.file_state.clone());
+        drop(self);
+        let database = Arc::into_inner(database);
         let closed =
             database.ok_or_else(|| FileError::other("the store's file is in use"))?.close();
-        if self.file_state.take_full() {
+        if file_state.take_full() {
             return Err(FileError::no_space("there is no space to close the store's file"));
         }
-        closed.map_err(|error| to_file_error(&self.file_state, &error.to_string()))
+        closed.map_err(|error| to_file_error(&file_state, &error.to_string()))
     }
 
     /// Reads the size of the file's reserve.
@@ -262,6 +264,16 @@ impl Generation {
         let sealed = metadata.get(key).map_err(|error| to_file_error(error.into()))?;
         let value = sealed.map(|sealed| open(key, sealed.value()).map(<[u8]>::to_vec));
         value.transpose().map_err(|damage| FileError::other(damage.0))
+    }
+}
+
+/// redb cuts off all free pages at the end of a file that it closes. On a full disk, these are the
+/// pages that commits have left for deletions, and the file could not get them back.
+impl Drop for Generation {
+    fn drop(&mut self) {
+        if self.reserve != ReserveSize::NONE {
+            self.file_state.keep_length();
+        }
     }
 }
 

@@ -246,6 +246,44 @@ fn a_file_that_cannot_double_gets_a_reserve_at_the_start() {
     fill_and_cure(&mut store, &mut opened.store_worker);
 }
 
+/// A stop closes the store's file, and so does a start that tries to extend it. The file cannot
+/// double, so it would not get back the free pages that it gave up.
+#[test]
+fn a_file_keeps_its_free_pages_across_a_restart() {
+    let options = StoreWorkerOptions { reserve: storage::ReserveSize::Small, ..OPTIONS };
+    let open = |directory, generation: Option<u64>| {
+        let generation = |_: &_| Ok::<_, String>(generation);
+        Opened::open(directory, LogOptions::new(1, 0), options, generation).expect("open")
+    };
+    for crashes in [true, false] {
+        let files = MemDirectory::new();
+        let length = || files.image()["store-00000001"].len();
+        let directory = FaultyDirectory::new(files.clone(), Faults::default());
+        let (mut opened, mut store) = (open(directory.clone(), None), Store::new());
+        // A store with an empty log is refused.
+        let records = vec![Record::Set { slot: 5, value: "store".into() }];
+        opened.journal.append(Batch { number: 1, records }).expect("append");
+        opened.journal.sync().expect("sync");
+        directory.set_capacity(Some(directory.used() + 4_000_000));
+        let job = fill(&mut store, "a", 100);
+        run_until_done(&mut store, &mut opened.store_worker, &job);
+        let before = length();
+        if crashes {
+            directory.end();
+        }
+        drop((store, opened));
+        assert_eq!(length(), before, "the stop has changed the file's length");
+
+        let directory = FaultyDirectory::new(files.clone(), Faults::default());
+        let opened = open(directory.clone(), Some(1));
+        // The free space suggests an extension, but the log needs it.
+        directory.set_capacity(Some(directory.used() + 1_100_000));
+        let opened = opened.with_reserve().expect("secure the reserve");
+        assert_eq!(length(), before, "the start has changed the file's length");
+        assert_eq!(flushed_rows(&Store::with_base(opened.base.expect("a base"))), 100);
+    }
+}
+
 /// The log has one segment, and the disk has no space for another.
 #[test]
 fn a_log_on_a_full_disk_reuses_the_space_of_its_entries() {
