@@ -1,6 +1,6 @@
 //! The section *Cluster*: the drawing, a card for each member, and invitations.
 //!
-//! The members send status reports, from which the page derives a roster and the cards. The drawing
+//! The members send status reports, from which the page derives the list and the cards. The drawing
 //! shows a *scene*: members, logs, links and messages. The Lab builds the same scenes from the
 //! simulator, and a replay from a recording.
 
@@ -10,13 +10,13 @@ pub mod rules {
     pub mod flight;
     pub mod frames;
     pub mod hint;
+    pub mod listing;
     pub mod live;
     pub mod name;
     pub mod narration;
     pub mod native;
     pub mod quorum;
     pub mod replay;
-    pub mod roster;
     pub mod scene;
     pub mod sent;
     pub mod timers;
@@ -25,12 +25,12 @@ pub mod rules {
 #[cfg(target_arch = "wasm32")]
 pub(crate) mod state {
     pub(crate) mod experiments;
+    pub(crate) mod host_labels;
     pub(crate) mod introduction;
     pub(crate) mod kept_link;
+    pub(crate) mod members;
     pub(crate) mod membership;
-    pub(crate) mod places;
     pub(crate) mod player;
-    pub(crate) mod roster;
 }
 
 #[cfg(target_arch = "wasm32")]

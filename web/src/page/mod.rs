@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!              ┌─────────── Page ───────────┐
-//!  Workers ──► │ Hosting    (hosting.rs)    │ ──► Roster ──► Cluster: Experiments, Membership
+//!  Workers ──► │ Hosting    (hosting.rs)    │ ──► MemberTable ──► Cluster: Experiments …
 //!  hub     ──► │ Relay      (hub.rs)        │
 //!              │ Connection (connection.rs) │ ◄─► Keys: Keys, Editor …; Data: Import, Export …
 //!              └──────────────┬─────────────┘

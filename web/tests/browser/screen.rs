@@ -13,7 +13,7 @@ use web_sys::{Element, HtmlElement};
 use crate::member::Member;
 
 /// The time after which a condition fails. No test proves anything by it.
-const PATIENCE_MS: f64 = 60_000.0;
+const TIMEOUT_MS: f64 = 60_000.0;
 
 #[wasm_bindgen(inline_js = "
     export function newRoot(isAlone) {
@@ -105,7 +105,7 @@ impl Screen {
     }
 
     pub(crate) async fn until<T>(&self, what: &str, look: impl Fn() -> Option<T>) -> T {
-        let end = Date::now() + PATIENCE_MS;
+        let end = Date::now() + TIMEOUT_MS;
         loop {
             self.pass_messages().await;
             if let Some(found) = look() {

@@ -134,7 +134,7 @@ impl Branch {
         page.start_branch(MEMBER, backup, !in_files);
         while !page.connection.has_leader.get_untracked() {
             let (lifecycle, card) =
-                untrack(|| (page.roster.lifecycle(MEMBER), page.roster.card(MEMBER)));
+                untrack(|| (page.members.lifecycle(MEMBER), page.members.card(MEMBER)));
             if !lifecycle.is_some_and(|lifecycle| lifecycle.is_starting() || lifecycle.runs()) {
                 page.release_member(MEMBER);
                 let why = card.note.unwrap_or(card.text);
@@ -143,7 +143,7 @@ impl Branch {
             time::sleep(START_POLL_MS).await;
         }
         // A member that is behind the copied revision has started empty: its files are gone.
-        if untrack(|| page.roster.revision()) < Some(self.record.get_untracked().revision) {
+        if untrack(|| page.members.revision()) < Some(self.record.get_untracked().revision) {
             return Err(MISSING_BRANCH.into());
         }
         self.is_open.set(true);
@@ -248,7 +248,7 @@ impl Branch {
             if self.start(Some(&backup), true).await.is_err() {
                 self.start(Some(&backup), false).await?;
             }
-            if untrack(|| self.page.roster.in_memory()).is_some() {
+            if untrack(|| self.page.members.in_memory()).is_some() {
                 return Err("This browser cannot store the branch. It stays in memory.".into());
             }
             self.is_saved.set(true);

@@ -11,7 +11,7 @@ use crate::browser::worker::{Reported, ToWorker};
 use crate::cluster::rules::flight::RecordedMessage;
 use crate::cluster::rules::scene::{Fault, FaultKind};
 use crate::cluster::rules::timers::Timers;
-use crate::cluster::state::roster::Roster;
+use crate::cluster::state::members::MemberTable;
 use crate::page::state::hosting::Hosting;
 
 /// The most members whose names are remembered: those of a full cluster.
@@ -23,7 +23,7 @@ type OnMessage = Box<dyn Fn(RecordedMessage)>;
 #[derive(Clone, Copy)]
 pub(crate) struct Experiments {
     hosting: Hosting,
-    roster: Roster,
+    members: MemberTable,
     pub(crate) frozen: RwSignal<BTreeSet<String>>,
     pub(crate) faults: RwSignal<Vec<Fault>>,
     pub(crate) timers: StoredValue<Timers>,
@@ -35,10 +35,10 @@ pub(crate) struct Experiments {
 }
 
 impl Experiments {
-    pub(crate) fn new(hosting: Hosting, roster: Roster) -> Self {
+    pub(crate) fn new(hosting: Hosting, members: MemberTable) -> Self {
         Self {
             hosting,
-            roster,
+            members,
             frozen: RwSignal::default(),
             faults: RwSignal::default(),
             timers: StoredValue::default(),
@@ -141,7 +141,7 @@ impl Experiments {
     /// id>` afterwards.
     fn frame_names(self, name: &str) -> Vec<String> {
         let mut names = vec![name.to_owned()];
-        names.extend(self.roster.raft_id_of(name).map(|id| format!("#{id}")));
+        names.extend(self.members.raft_id_of(name).map(|id| format!("#{id}")));
         names
     }
 
@@ -150,7 +150,7 @@ impl Experiments {
     fn name_of(self, raft_id: u64) -> Option<String> {
         let mut names = self.names.write_value();
         let known = names.iter().position(|(id, _)| *id == raft_id).map(|at| names.remove(at).1);
-        let name = self.roster.name_of(raft_id).or(known)?;
+        let name = self.members.name_of(raft_id).or(known)?;
         if names.len() == NAMES_MAX {
             names.remove(0);
         }

@@ -113,7 +113,8 @@ impl Membership {
     async fn lookup_raft_id(self, name: &str) -> Result<Option<u64>, String> {
         // Prefer the id from the member's status report, because the member list may show a server
         // under a different, display name.
-        if let Some(id) = untrack(|| self.page.roster.report(name)).and_then(|report| report.raft) {
+        if let Some(id) = untrack(|| self.page.members.report(name)).and_then(|report| report.raft)
+        {
             return Ok(Some(id.0));
         }
         let Response::MemberList(list) =
@@ -134,7 +135,7 @@ impl Membership {
     /// Adds a learner that runs in this page, under the first free number.
     pub(crate) async fn add_member(self) -> Result<(), String> {
         let taken: Vec<String> =
-            untrack(|| self.page.roster.votes()).into_iter().map(|m| m.0).collect();
+            untrack(|| self.page.members.votes()).into_iter().map(|m| m.0).collect();
         if taken.is_empty() {
             return Err("Only a cluster with a leader can add a member.".into());
         }

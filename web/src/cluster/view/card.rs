@@ -20,16 +20,16 @@ use crate::shared::view::confirm::ConfirmButton;
 pub(crate) fn MemberCard(name: String) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
-    let card = memo(move || page.roster.card(&stored_name.read_value()));
+    let card = memo(move || page.members.card(&stored_name.read_value()));
     let report = memo(move || match &*stored_name.read_value() {
-        name if page.roster.is_guest(name) => page.roster.brief_report(name),
-        name => page.roster.report(name),
+        name if page.members.is_guest(name) => page.members.brief_report(name),
+        name => page.members.report(name),
     });
     let heading = format!("member-{}", text::token(&name));
-    let lifecycle = move || page.roster.lifecycle(&stored_name.read_value());
+    let lifecycle = move || page.members.lifecycle(&stored_name.read_value());
     let storage = move || card::storage_label(lifecycle().as_ref()).map(|it| format!(" · {it}"));
-    let is_guest = move || page.roster.is_guest(&stored_name.read_value());
-    let title = move || match page.roster.label(&stored_name.read_value()) {
+    let is_guest = move || page.members.is_guest(&stored_name.read_value());
+    let title = move || match page.members.label(&stored_name.read_value()) {
         label if is_guest() => label,
         _ => format!("Member {}", stored_name.read_value()),
     };
@@ -90,9 +90,9 @@ fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
     let page = page();
     let link = move |peer: PeerReport| {
         // Show the link as down if the peer has stopped, even if this member has not noticed yet.
-        let runs = page.roster.card(&peer.name).state.runs();
+        let runs = page.members.card(&peer.name).state.runs();
         let state = link_text(if runs { peer.link } else { LinkState::Down });
-        let (is_hidden, label) = (state == "up", page.roster.label(&peer.name));
+        let (is_hidden, label) = (state == "up", page.members.label(&peer.name));
         let text = if state == "down" { "Does not reach" } else { "Connects to" };
         view! {
             <li data-peer=peer.name.clone() data-link=state hidden=is_hidden>
@@ -101,7 +101,7 @@ fn Links(report: Signal<Option<MemberReport>>) -> impl IntoView {
             </li>
         }
     };
-    let stays = move |peer: &PeerReport| !page.roster.is_guest(&peer.name);
+    let stays = move |peer: &PeerReport| !page.members.is_guest(&peer.name);
     let links = move || peers().into_iter().filter(stays).map(link).collect_view();
     view! { <ul class="links">{links}</ul> }
 }
@@ -124,9 +124,9 @@ fn Actions(name: String, heading: String, card: Memo<Card>) -> impl IntoView {
     let (name, heading) = (StoredValue::new(name), StoredValue::new(heading));
     let error = RwSignal::new(None::<String>);
     // A guest's page offers nothing that changes the cluster of its host.
-    let is_host = move || !page.roster.is_page_of_guest();
+    let is_host = move || !page.members.is_page_of_guest();
     let may_vote = move || {
-        is_host() && card.with(|c| c.state.runs()) && page.roster.is_observer(&name.read_value())
+        is_host() && card.with(|c| c.state.runs()) && page.members.is_observer(&name.read_value())
     };
     view! {
         <footer>

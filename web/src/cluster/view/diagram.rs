@@ -13,7 +13,7 @@ use crate::cluster::rules::scene::{
     self, Condition, FaultKind, Member, ProcessState, Role, Scene, Tab,
 };
 use crate::cluster::rules::sent::{self, Sent};
-use crate::cluster::state::places::Places;
+use crate::cluster::state::host_labels::HostLabels;
 use crate::cluster::view::frames::Frames;
 use crate::cluster::view::legend::{Legend, mark};
 use crate::cluster::view::request::Request;
@@ -71,7 +71,7 @@ pub fn Diagram(
     timers: Option<TimersLeft>,
     /// Where the members run, if they are real.
     #[prop(optional)]
-    places: Option<Places>,
+    host_labels: Option<HostLabels>,
     /// The visitor's last request.
     #[prop(optional)]
     sent: Option<Signal<Option<Sent>>>,
@@ -147,7 +147,7 @@ pub fn Diagram(
                 </g>
                 {sent.map(|sent| view! { <Request sent scene=static_scene/> })}
                 <For each=move || names.get() key=Clone::clone let(name)>
-                    <Node name names static_scene picked timers places introduced/>
+                    <Node name names static_scene picked timers host_labels introduced/>
                 </For>
             </svg>
             <Guests scene=whole picked/>
@@ -244,7 +244,7 @@ fn Node(
     static_scene: Memo<Scene>,
     picked: RwSignal<Option<Part>>,
     timers: Option<TimersLeft>,
-    places: Option<Places>,
+    host_labels: Option<HostLabels>,
     introduced: Option<Memo<Introduced>>,
 ) -> impl IntoView {
     let text =
@@ -294,8 +294,11 @@ fn Node(
         matches!(member.with(role), "follower" | "candidate").then_some(*left)
     });
     let host = move || {
-        let places = places.filter(|_| count.get() <= DETAILED_MEMBERS_MAX)?.read();
-        places.iter().find(|(name, _)| *name == *stored_name.read_value()).map(|(_, host)| *host)
+        let host_labels = host_labels.filter(|_| count.get() <= DETAILED_MEMBERS_MAX)?.read();
+        host_labels
+            .iter()
+            .find(|(name, _)| *name == *stored_name.read_value())
+            .map(|(_, host)| *host)
     };
     let contradiction = memo(move || static_scene.read().contradiction(&member.read()));
     let description = move || {

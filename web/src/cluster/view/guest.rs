@@ -6,7 +6,7 @@ use crate::browser::{time, visit};
 use crate::cluster::rules::name;
 use crate::keys::rules::link;
 use crate::page::rules::address::Address;
-use crate::page::rules::guest::{Life, WayOn};
+use crate::page::rules::guest::{GuestState, NextAction};
 use crate::page::state::guest::ANEW;
 use crate::page::view::context::page;
 use crate::page::view::header::Logo;
@@ -45,33 +45,33 @@ pub(crate) fn NameForm(address: RwSignal<Address>) -> impl IntoView {
     }
 }
 
-/// Tells a guest the state of its member, and offers the way on.
+/// Tells a guest the state of its member, and offers the next action.
 #[component]
 pub(crate) fn Welcome() -> impl IntoView {
     let (page, address) = (page(), page().address());
     let member = page.own_guest().filter(|_| page.source.runs_members())?;
-    let (life, has_invitation) = (page.follow_guest(member.clone()), address.join.is_some());
+    let (state, has_invitation) = (page.follow_guest(member.clone()), address.join.is_some());
     // A page whose URL names no member is that of a guest only while it runs nothing else.
     let is_named = address.member.is_some();
-    let is_shown = move || is_named || life.read().has_ended() && page.roster.is_page_of_guest();
-    let way_on = move || life.read().way_on(has_invitation);
-    let label = move || match way_on() {
-        WayOn::MoveHere => Some("Move it here"),
-        WayOn::Restart => Some("Start it again"),
-        WayOn::JoinAgain => Some("Join again"),
-        WayOn::Wait | WayOn::Claim | WayOn::NewLink => None,
+    let is_shown = move || is_named || state.read().has_ended() && page.members.is_page_of_guest();
+    let next_action = move || state.read().next_action(has_invitation);
+    let label = move || match next_action() {
+        NextAction::MoveHere => Some("Move it here"),
+        NextAction::Restart => Some("Start it again"),
+        NextAction::JoinAgain => Some("Join again"),
+        NextAction::Wait | NextAction::Claim | NextAction::NewLink => None,
     };
     let (member, greeting) = (StoredValue::new(member), address.welcome(&visit::base_url()));
-    let press = move |_| match untrack(way_on) {
-        WayOn::MoveHere => page.move_here(member.get_value()),
-        WayOn::Restart => page.restart(&member.get_value()),
-        WayOn::JoinAgain => page.join_as(None),
-        WayOn::Wait | WayOn::Claim | WayOn::NewLink => {}
+    let press = move |_| match untrack(next_action) {
+        NextAction::MoveHere => page.move_here(member.get_value()),
+        NextAction::Restart => page.restart(&member.get_value()),
+        NextAction::JoinAgain => page.join_as(None),
+        NextAction::Wait | NextAction::Claim | NextAction::NewLink => {}
     };
-    let class = move || match life.get() {
-        Life::Member => "welcome in",
-        Life::Offline => "welcome offline",
-        life if life.has_ended() => "welcome notice ended",
+    let class = move || match state.get() {
+        GuestState::Member => "welcome in",
+        GuestState::Offline => "welcome offline",
+        state if state.has_ended() => "welcome notice ended",
         _ if label().is_some() => "welcome notice",
         _ => "welcome",
     };
@@ -80,7 +80,7 @@ pub(crate) fn Welcome() -> impl IntoView {
             <div class=class role="status" data-field="welcome">
                 <p>
                     <strong>{greeting.clone()}</strong> " "
-                    {move || life.read().sentence(has_invitation)}
+                    {move || state.read().sentence(has_invitation)}
                 </p>
                 <button type="button" class="primary" hidden=move || label().is_none()
                     on:click=press>{label}</button>

@@ -159,14 +159,14 @@ pub(crate) fn emphasized(sentence: String) -> AnyView {
 fn visit(page: Page, has_seen_failure: bool) -> Visit {
     let hosted = page.hosting.lifecycles.read();
     let own = hosted.iter().filter(|(_, state)| state.can_crash() || state.can_restart());
-    let own = own.map(|(name, _)| name.clone()).chain(page.roster.without_tab()).collect();
-    let mut in_other_tabs = page.roster.names();
-    in_other_tabs.retain(|name| page.roster.card(name).location == Location::OtherTab);
+    let own = own.map(|(name, _)| name.clone()).chain(page.members.without_tab()).collect();
+    let mut in_other_tabs = page.members.names();
+    in_other_tabs.retain(|name| page.members.card(name).location == Location::OtherTab);
     // Phones freeze hidden tabs, and a frame may have other files than a tab of the same site.
     let has_tabs = !visit::is_touch_device()
         && window().top().ok().flatten() == Some(window())
         && page.relay.link.get() == Link::Up
-        && page.roster.in_memory().is_none();
+        && page.members.in_memory().is_none();
     let sent = page.connection.last_sent.get();
     let has_put = sent.is_some_and(|sent| sent.is_put() && matches!(sent.outcome, Some(Ok(_))));
     Visit { own, in_other_tabs, has_tabs, has_seen_failure, has_put }
@@ -174,12 +174,12 @@ fn visit(page: Page, has_seen_failure: bool) -> Visit {
 
 /// Makes a member lead again once it runs in its own tab, because it steps down to move there.
 async fn return_leadership(page: Page, ports: Ports, name: &str, is_over: RwSignal<bool>) {
-    let term = || untrack(|| page.roster.brief_report(name)).map(|report| report.term);
+    let term = || untrack(|| page.members.brief_report(name)).map(|report| report.term);
     let (first_term, mut transfers) = (term(), 0);
     while transfers < TRANSFERS_MAX && is_over.try_get_untracked() == Some(false) {
         time::sleep(POLL_MS).await;
-        let (card, id) = (untrack(|| page.roster.card(name)), page.roster.raft_id_of(name));
-        match (card.location, card.state, page.roster.own_leader().zip(id)) {
+        let (card, id) = (untrack(|| page.members.card(name)), page.members.raft_id_of(name));
+        match (card.location, card.state, page.members.own_leader().zip(id)) {
             // The relay may still have a report from before the move.
             (Location::OtherTab, State::Leader, None) if term() > first_term => return,
             (Location::OtherTab, State::Follower, Some((leader, target_id))) => {

@@ -34,7 +34,7 @@ impl IsInviting {
 
 #[component]
 pub(crate) fn InviteButton(name: &'static str) -> impl IntoView {
-    let (IsInviting(is_open), roster, sections) = (expect_context(), page().roster, sections());
+    let (IsInviting(is_open), members, sections) = (expect_context(), page().members, sections());
     let is_shown = move || is_open.get() && sections.shows(Section::Cluster);
     let toggle = move |_| {
         is_open.set(!is_shown());
@@ -42,7 +42,7 @@ pub(crate) fn InviteButton(name: &'static str) -> impl IntoView {
         focus::move_after_render(&["#invite-title"]);
     };
     view! {
-        <button type="button" hidden=move || roster.is_page_of_guest() on:click=toggle
+        <button type="button" hidden=move || members.is_page_of_guest() on:click=toggle
             aria-expanded=move || is_shown().to_string()>{name}</button>
     }
 }

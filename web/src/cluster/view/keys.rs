@@ -39,7 +39,7 @@ pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
     let (page, connection) = (page(), connection().drawn_as("you"));
     // The guests of a class would otherwise all write the same key.
     let guest = page.address().member.filter(|name| page.address().joins(name));
-    let first_key = memo(move || guest.as_ref().map_or("key1".into(), |it| page.roster.label(it)));
+    let first_key = memo(move || guest.as_ref().map_or("key1".into(), |it| page.members.label(it)));
     let [key, value, member, consistency, outcome, earlier] =
         [&*first_key.get_untracked(), "value1", "", "linearizable", "", ""]
             .map(|text| RwSignal::new(text.to_owned()));
@@ -63,11 +63,13 @@ pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
             wait_for_turn(page, queue, number).await;
             let consent = ask_before_replacing(page, &request, written).await;
             queue.try_update_value(|queue| queue.retain(|waiting| *waiting != number));
-            let known = untrack(|| page.roster.revision()).unwrap_or_default();
+            let known = untrack(|| page.members.revision()).unwrap_or_default();
             // The page's usual route may lead to a member that has just been cut off.
             let has_faults = !page.experiments.faults.read_untracked().is_empty();
-            let leader =
-                page.roster.own_leader().filter(|it| has_faults && !page.experiments.is_frozen(it));
+            let leader = page
+                .members
+                .own_leader()
+                .filter(|it| has_faults && !page.experiments.is_frozen(it));
             let result = match if member.is_empty() { leader } else { Some(member) } {
                 _ if let Err(why) = consent => Err(Error::Invalid(why)),
                 None => connection.request(&request).await.result,
@@ -103,11 +105,11 @@ pub(crate) fn KeysAtHand(story: Story) -> impl IntoView {
         }
     });
     let option = move |name: String| {
-        let text = format!("ask member {}", untrack(|| page.roster.label(&name)));
+        let text = format!("ask member {}", untrack(|| page.members.label(&name)));
         view! { <option value=name>{text}</option> }
     };
     let obstacle = move || {
-        let asked = page.roster.brief_report(&member.read());
+        let asked = page.members.brief_report(&member.read());
         let has_leader = asked.map_or(connection.has_leader.get(), |it| it.leader.is_some());
         let is_stuck = !has_leader && (has_failed.get() || *outcome.read() == WAITING);
         is_stuck.then_some(" The member has no leader, and it takes a majority to elect one.")
@@ -169,8 +171,9 @@ async fn ask_before_replacing(
 ) -> Result<(), String> {
     use Location::{Here, Nowhere, OtherTab};
     let is_here =
-        |name: &String| matches!(page.roster.card(name).location, Here | OtherTab | Nowhere);
-    let is_private = || !page.roster.is_page_of_guest() && page.roster.names().iter().all(is_here);
+        |name: &String| matches!(page.members.card(name).location, Here | OtherTab | Nowhere);
+    let is_private =
+        || !page.members.is_page_of_guest() && page.members.names().iter().all(is_here);
     let (key, verb) = match request {
         _ if untrack(is_private) => return Ok(()),
         Request::Put(put) => (put.key.clone(), "Replace"),
@@ -205,7 +208,7 @@ async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
     let is_undisturbed =
         || page.experiments.faults.read().is_empty() && page.experiments.frozen.read().is_empty();
     // Members count as stopped until the page has their locks.
-    let may_elect = || page.roster.quorum().holds() || page.hosting.pending_locks.get() > 0;
+    let may_elect = || page.members.quorum().holds() || page.hosting.pending_locks.get() > 0;
     let is_electing = || !page.connection.has_leader.get() && may_elect() && is_undisturbed();
     let is_behind = || queue.try_with_value(|queue| queue.first() != Some(&number)) == Some(true);
     queue.try_update_value(|queue| queue.push(number));
@@ -224,7 +227,7 @@ fn describe(page: Page, result: Result<Response, Error>, is_write: bool, known: 
         Err(error) => return format!("Failed: {}.", error.text()),
     };
     let what = match &response {
-        Response::Put(_) if page.roster.in_memory().is_some() => "Stored in memory".into(),
+        Response::Put(_) if page.members.in_memory().is_some() => "Stored in memory".into(),
         Response::Put(_) => "Stored".into(),
         Response::DeleteRange(delete) if delete.deleted > 0 => "Deleted".into(),
         Response::Range(range) if let Some(pair) = range.kvs.first() => {
@@ -233,7 +236,7 @@ fn describe(page: Page, result: Result<Response, Error>, is_write: bool, known: 
         _ => "No such key".into(),
     };
     let answered = page.connection.answered(&response, 0.0);
-    let (member, revision) = (page.roster.label(&answered.by), answered.revision);
+    let (member, revision) = (page.members.label(&answered.by), answered.revision);
     let age = (revision < known).then(|| format!(" Its copy is old: the cluster is at {known}."));
     format!("{what}{SAYS}{member} at revision {revision}.{}", age.unwrap_or_default())
 }
@@ -247,10 +250,10 @@ fn NewestKeys() -> impl IntoView {
         let (mut shown, mut retry_at) = (None, None);
         while !newest.is_disposed() {
             // A change of permissions is an entry of the log, but has no revision.
-            let applied = untrack(|| page.roster.applied_sum());
+            let applied = untrack(|| page.members.applied_sum());
             let source =
                 (connection.cluster.get_untracked(), connection.reroutes.get_untracked(), applied);
-            let wanted = untrack(|| page.roster.revision()).map(|revision| (source, revision));
+            let wanted = untrack(|| page.members.revision()).map(|revision| (source, revision));
             let begun = time::now_ms();
             if (wanted != shown || retry_at.is_some_and(|at| begun >= at))
                 && !document().hidden()
@@ -277,7 +280,7 @@ fn NewestKeys() -> impl IntoView {
     let count = move || Some(text::keys(newest.read().as_ref()?.count.unsigned_abs()));
     // The list is a serializable read, and a member without a leader may have missed writes.
     let leader_of =
-        move |id| page.roster.brief_report(&page.roster.name_of(id)?).map(|it| it.leader);
+        move |id| page.members.brief_report(&page.members.name_of(id)?).map(|it| it.leader);
     let may_be_stale = move || {
         let member = newest.read().as_ref().map(|range| range.header.member_id);
         member.is_some_and(|id| !connection.has_leader.get() || leader_of(id) == Some(None))

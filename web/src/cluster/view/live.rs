@@ -15,8 +15,8 @@ use crate::cluster::rules::scene::FaultKind::{Cut, Lossy, Slow};
 use crate::cluster::rules::scene::{Fault, FaultKind, Member, Message, Role, Scene};
 use crate::cluster::rules::sent::{self, Sent};
 use crate::cluster::rules::{live, name};
+use crate::cluster::state::host_labels::host_labels;
 use crate::cluster::state::introduction::Introduction;
-use crate::cluster::state::places::places;
 use crate::cluster::state::player::Player;
 use crate::cluster::view::diagram::{Diagram, Part};
 use crate::cluster::view::example::Example;
@@ -142,7 +142,7 @@ impl Live {
 
     /// The words that the first screen uses. Only a visitor's own cluster has the story.
     pub(crate) fn introduced(self, lessons: Lessons) -> Introduced {
-        match self.page.roster.is_in_browser() && !self.has_details(lessons) {
+        match self.page.members.is_in_browser() && !self.has_details(lessons) {
             true => self.introduction.reached(),
             false => Introduced::All,
         }
@@ -169,10 +169,11 @@ impl Live {
         let member = |name: String| {
             let before = before.and_then(|all| all.iter().find(|member| member.name == name));
             let (card, report) =
-                (self.page.roster.card(&name), self.page.roster.brief_report(&name));
+                (self.page.members.card(&name), self.page.members.brief_report(&name));
             let member =
                 live::member(&name, &card, report.as_ref(), frozen.contains(&name), before);
-            let role = match (!self.page.roster.is_voter(&name), self.page.roster.is_guest(&name)) {
+            let role = match (!self.page.members.is_voter(&name), self.page.members.is_guest(&name))
+            {
                 (true, true) => Role::Guest,
                 (true, false) => Role::Learner,
                 (false, _) if matches!(member.role, Role::Guest | Role::Learner) => Role::Follower,
@@ -180,7 +181,7 @@ impl Live {
             };
             Member { role, ..member }
         };
-        self.page.roster.names().into_iter().map(member).collect()
+        self.page.members.names().into_iter().map(member).collect()
     }
 
     fn changed(self, members: Vec<Member>) {
@@ -304,11 +305,11 @@ impl Live {
             scene.members.iter().filter(|m| m.role == Role::Leader).max_by_key(|m| m.term)?;
         let entry = scene.entry(&leader.log, leader.log.last)?;
         let (sender, command) = sent::split_sender(&entry.command);
-        let sender = sender.filter(|name| self.page.roster.lifecycle(name).is_none())?;
+        let sender = sender.filter(|name| self.page.members.lifecycle(name).is_none())?;
         Some(Sent {
             // The page's own requests count up from 0.
             number: !(entry.index as u32),
-            sender: name::shortened(&self.page.roster.label(sender), COMMAND_CHARS),
+            sender: name::shortened(&self.page.members.label(sender), COMMAND_CHARS),
             command: name::shortened(command, COMMAND_CHARS),
             member: Some(leader.name.clone()),
             outcome: (entry.index <= leader.log.committed).then(|| Ok("committed".into())),
@@ -332,7 +333,7 @@ pub(crate) fn LiveDiagram(
     let page = page();
     // A server's data may be in production, so its page suggests no write.
     let has_keys = move || page.source.runs_members() && lessons.open.read().is_none();
-    let is_guest = memo(move || page.roster.is_page_of_guest());
+    let is_guest = memo(move || page.members.is_page_of_guest());
     let say = |text: &'static str| view! { <p class="hint-line">{text}</p> }.into_any();
     let Page { experiments, source, .. } = page;
     let is_own_link = memo(move || match picked.get() {
@@ -416,7 +417,7 @@ pub(crate) fn LiveDiagram(
             <Kubernetes lessons/>
             <Diagram scene=memo(move || live.shown()).into() picked introduced
                 round=memo(move || live.player.round())
-                timers=live.timers.into() sent places=places(page, connection())
+                timers=live.timers.into() sent host_labels=host_labels(page, connection())
                 own_entry=live.own_entry()/>
             <div class="controls">
                 {controls}
@@ -430,8 +431,8 @@ pub(crate) fn LiveDiagram(
 fn MemberControls(name: String) -> impl IntoView {
     let page = page();
     let stored_name = StoredValue::new(name.clone());
-    let card = memo(move || page.roster.card(&stored_name.read_value()));
-    let lifecycle = move || page.roster.lifecycle(&stored_name.read_value());
+    let card = memo(move || page.members.card(&stored_name.read_value()));
+    let lifecycle = move || page.members.lifecycle(&stored_name.read_value());
     let can_crash = move || lifecycle().is_some_and(|lifecycle| lifecycle.can_crash());
     let frozen =
         move || page.experiments.frozen.with(|all| all.contains(&*stored_name.read_value()));
@@ -447,7 +448,7 @@ fn MemberControls(name: String) -> impl IntoView {
     });
     view! {
         <div class="actions" role="group" aria-label=format!("Member {name}")>
-            <strong>{format!("Member {}", untrack(|| page.roster.label(&name)))}</strong>
+            <strong>{format!("Member {}", untrack(|| page.members.label(&name)))}</strong>
             // A single button, so that it keeps the focus.
             <Show when=move || action_label.get().is_some()>
                 <button

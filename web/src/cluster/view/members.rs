@@ -35,7 +35,7 @@ pub(crate) fn ClusterBar() -> impl IntoView {
             });
         }
     };
-    let can_add = memo(move || page.roster.is_in_browser());
+    let can_add = memo(move || page.members.is_in_browser());
     view! {
         <div
             class="cluster-bar members"
@@ -73,7 +73,7 @@ pub(crate) fn Members(live: Live, lessons: Lessons) -> impl IntoView {
         <section class="members">
             <p class="about" hidden=about.is_none()>{about}</p>
             <div class="cards" class:detailed=has_details>
-                <For each=move || page.roster.names() key=String::clone let(name)>
+                <For each=move || page.members.names() key=String::clone let(name)>
                     <MemberCard name/>
                 </For>
                 <p class="counters">

@@ -44,7 +44,7 @@ impl Backups {
         if !untrack(|| self.last_offer()).is_empty() {
             self.remember(archive::encode_offer(
                 Date::now(),
-                self.page.roster.revision().unwrap_or(0),
+                self.page.members.revision().unwrap_or(0),
             ));
         }
     }
@@ -95,7 +95,7 @@ pub(crate) fn BackupOffer() -> impl IntoView {
             .is_some_and(|line| !line.contains(';'));
         let revision = backups
             .page
-            .roster
+            .members
             .revision()
             .filter(|_| backups.page.connection.has_leader.get() && !is_archived);
         revision.is_some_and(|rev| archive::is_offer_due(&backups.last_offer(), Date::now(), rev))

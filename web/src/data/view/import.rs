@@ -13,7 +13,7 @@ use crate::shared::rules::progress::Progress;
 #[component]
 pub(crate) fn ImportRow() -> impl IntoView {
     let (page, import) = (page(), expect_context::<Import>());
-    let is_new = memo(move || page.roster.revision().is_none_or(|revision| revision == 1));
+    let is_new = memo(move || page.members.revision().is_none_or(|revision| revision == 1));
     let has_started = move || import.progress.with(|progress| *progress != Progress::Idle);
     let imports_here = move || is_new.get() || import.overwrite.get() || has_started();
     view! {

@@ -31,13 +31,13 @@ const IN_OTHER_TAB: &str = "its members run in another tab";
 pub(crate) fn open(page: Page, scene: RwSignal<Scene>) -> Lessons {
     let facts = Signal::derive(move || facts(page, scene));
     let is_settled = Signal::derive(move || {
-        let is_starting = |name: &String| page.roster.card(name).state == State::Waiting;
+        let is_starting = |name: &String| page.members.card(name).state == State::Waiting;
         let runs = |name: &&String| {
-            page.roster.card(name).state.runs()
-                && page.roster.is_voter(name)
+            page.members.card(name).state.runs()
+                && page.members.is_voter(name)
                 && !page.experiments.is_frozen(name)
         };
-        let (facts, names) = (facts.read(), page.roster.names());
+        let (facts, names) = (facts.read(), page.members.names());
         page.connection.has_leader.get()
             && !names.iter().any(is_starting)
             && page.hosting.pending_locks.get() == 0
@@ -81,18 +81,18 @@ pub(crate) fn open(page: Page, scene: RwSignal<Scene>) -> Lessons {
 }
 
 fn facts(page: Page, scene: RwSignal<Scene>) -> Facts {
-    let (roster, mut scene) = (page.roster.votes(), scene.get());
+    let (votes, mut scene) = (page.members.votes(), scene.get());
     // The drawing keeps an initial member that was removed.
-    scene.members.retain(|one| roster.is_empty() || roster.iter().any(|m| m.0 == one.name));
+    scene.members.retain(|one| votes.is_empty() || votes.iter().any(|m| m.0 == one.name));
     let mut facts = live::facts(&scene);
     page.lesson_facts.add_to(&mut facts);
-    if !roster.is_empty() {
-        let voters = roster.iter().filter(|(_, votes)| *votes).count();
+    if !votes.is_empty() {
+        let voters = votes.iter().filter(|(_, is_voter)| *is_voter).count();
         facts.set("voters", voters);
-        facts.set("learners", roster.len() - voters);
+        facts.set("learners", votes.len() - voters);
     }
-    for (name, _) in &roster {
-        let id = page.roster.raft_id_of(name).map(|id| format!("{id:x}"));
+    for (name, _) in &votes {
+        let id = page.members.raft_id_of(name).map(|id| format!("{id:x}"));
         facts.set_if(format!("id of {name}"), id);
     }
     page.connection.reroutes.track();
@@ -106,13 +106,13 @@ fn facts(page: Page, scene: RwSignal<Scene>) -> Facts {
 
 /// Whether a member has lost its data, or a leader says that it was removed.
 fn is_lost(page: Page, name: &str) -> bool {
-    let (card, roster) = (page.roster.card(name), page.roster.votes());
-    let is_removed = !roster.is_empty() && roster.iter().all(|(other, _)| other != name);
+    let (card, votes) = (page.members.card(name), page.members.votes());
+    let is_removed = !votes.is_empty() && votes.iter().all(|(other, _)| other != name);
     card.can_replace || is_removed && card.state != State::Waiting
 }
 
 fn runs_in_other_tab(page: Page, name: &str) -> bool {
-    let card = page.roster.card(name);
+    let card = page.members.card(name);
     card.location == Location::OtherTab && card.state.runs()
 }
 
@@ -156,12 +156,12 @@ impl Executor {
 
     /// Mends all links, and restarts the members that are stopped and were not removed.
     fn revive(self) {
-        let (page, roster) = (self.page, self.page.roster.votes());
+        let (page, votes) = (self.page, self.page.members.votes());
         page.hosting.lost_in_task.maybe_update(|lost| !std::mem::take(lost).is_empty());
         page.experiments.heal();
-        for name in page.roster.names() {
-            let is_member = roster.is_empty() || roster.iter().any(|(other, _)| *other == name);
-            if is_member && page.roster.card(&name).can_restart {
+        for name in page.members.names() {
+            let is_member = votes.is_empty() || votes.iter().any(|(other, _)| *other == name);
+            if is_member && page.members.card(&name).can_restart {
                 page.restart(&name);
             }
         }
@@ -171,8 +171,8 @@ impl Executor {
     /// Kubernetes a new cache. Removes the members that were added.
     async fn heal(self) -> Result<(), String> {
         let page = self.page;
-        let is_member = |name: &String| page.roster.votes().iter().any(|(other, _)| other == name);
-        let runs = |name: &String| page.roster.card(name).state.runs() && is_member(name);
+        let is_member = |name: &String| page.members.votes().iter().any(|(other, _)| other == name);
+        let runs = |name: &String| page.members.card(name).state.runs() && is_member(name);
         let initial = page.address().initial;
         // A task has to crash and restore the members, which only their own tab can do.
         let is_taken =
@@ -187,17 +187,17 @@ impl Executor {
         if untrack(is_taken) {
             return Err(IN_OTHER_TAB.into());
         }
-        let is_whole = |name: &String| runs(name) && page.roster.is_voter(name);
+        let is_whole = |name: &String| runs(name) && page.members.is_voter(name);
         let membership = Membership::new(page, page.connection.of_login());
         for name in &initial {
-            match untrack(|| (is_lost(page, name), page.roster.is_voter(name))) {
+            match untrack(|| (is_lost(page, name), page.members.is_voter(name))) {
                 (false, true) => {}
                 (true, _) => membership.replace(name.clone()).await?,
                 (false, false) => membership.promote(name).await?,
             }
             wait_until("a member to vote", || is_whole(name)).await?;
         }
-        for name in untrack(|| page.roster.names()) {
+        for name in untrack(|| page.members.names()) {
             if !initial.contains(&name) {
                 self.remove(membership, &name).await?;
             }
@@ -233,7 +233,7 @@ impl Executor {
         }
         page.release_member(name);
         storage::remove_member(&page.address().cluster, name).await?;
-        wait_until("the removal", || !page.roster.is_voter(name)).await
+        wait_until("the removal", || !page.members.is_voter(name)).await
     }
 
     async fn run(self, line: String) -> Result<String, String> {
@@ -249,8 +249,8 @@ impl Executor {
         wait_until("a leader", || self.fact("leader") != "none" || self.fact("majority") == "no")
             .await?;
         let leader = self.fact("leader");
-        let mut others = untrack(|| page.roster.names());
-        others.retain(|name| untrack(|| page.roster.card(name).state.runs()) && *name != leader);
+        let mut others = untrack(|| page.members.names());
+        others.retain(|name| untrack(|| page.members.card(name).state.runs()) && *name != leader);
         // The learner's next command would time out if it went to the member that is cut off.
         let is_route = |name: &String| page.connection.route() == Some(Route::Local(name.clone()));
         if fault == "follower cut off" && others.first().is_some_and(is_route) {

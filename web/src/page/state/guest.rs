@@ -1,4 +1,4 @@
-//! Carries out the [life](crate::page::rules::guest) of a guest's member, and remembers in local
+//! Carries out the [state](crate::page::rules::guest) of a guest's member, and remembers in local
 //! storage which member this browser has used last.
 
 use leptos::prelude::*;
@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use crate::browser::{storage, visit};
 use crate::keys::rules::link;
 use crate::page::rules::address::with_parameter;
-use crate::page::rules::guest::{self, Facts, Life};
+use crate::page::rules::guest::{self, GuestState, Inputs};
 use crate::page::{Link, Page};
 use crate::reactive::{effect, memo};
 
@@ -39,26 +39,26 @@ impl Page {
         storage::get_local(&removal_item(&self.address().cluster)).as_deref() == Some(member)
     }
 
-    /// Follows the life of a guest's member, and takes the ways on that need no button.
-    pub(crate) fn follow_guest(self, member: String) -> Memo<Life> {
+    /// Follows the state of a guest's member, and takes the next actions that need no button.
+    pub(crate) fn follow_guest(self, member: String) -> Memo<GuestState> {
         let name = member.clone();
-        let life = memo(move || Life::of(&self.facts_of_guest(&name)));
+        let state = memo(move || GuestState::of(&self.inputs_of_guest(&name)));
         if self.address().member.is_some() {
             effect(move || {
-                let life = life.get();
-                untrack(|| self.enter(&life, &member));
+                let state = state.get();
+                untrack(|| self.enter(&state, &member));
             });
         }
-        life
+        state
     }
 
-    fn facts_of_guest(self, member: &str) -> Facts {
+    fn inputs_of_guest(self, member: &str) -> Inputs {
         let (hosting, link) = (self.hosting, self.relay.link.get());
         let binding = self.relay.binding.get();
-        Facts {
+        Inputs {
             may_host: hosting.cannot_host.read().is_none(),
-            lifecycle: self.roster.lifecycle(member),
-            report: self.roster.brief_report(member),
+            lifecycle: self.members.lifecycle(member),
+            report: self.members.brief_report(member),
             is_locking: hosting.pending_locks.get() > 0,
             is_locked: hosting.locked.read().contains(member),
             is_offline: matches!(link, Link::Down | Link::OldBuild),
@@ -68,19 +68,24 @@ impl Page {
         }
     }
 
-    fn enter(self, life: &Life, member: &str) {
+    fn enter(self, state: &GuestState, member: &str) {
         let address = self.address();
-        match life {
-            Life::Unclaimed => self.run_here(member),
-            Life::AwaitsLeader | Life::Joining | Life::CatchingUp | Life::Member => {
+        match state {
+            GuestState::Unclaimed => self.run_here(member),
+            GuestState::AwaitsLeader
+            | GuestState::Joining
+            | GuestState::CatchingUp
+            | GuestState::Member => {
                 set_last_member(&address.cluster, member);
             }
-            Life::Removed => storage::set_local(&removal_item(&address.cluster), member),
-            Life::InvitationEnded if last_member(&address.cluster).as_deref() == Some(member) => {
+            GuestState::Removed => storage::set_local(&removal_item(&address.cluster), member),
+            GuestState::InvitationEnded
+                if last_member(&address.cluster).as_deref() == Some(member) =>
+            {
                 set_last_member(&address.cluster, "");
             }
             // The user has just opened a link, and the page has tried the wrong member for it.
-            Life::OtherCluster if address.is_member_stored => {
+            GuestState::OtherCluster if address.is_member_stored => {
                 let (binding, stored) = (self.relay.binding.get(), self.hosting.directories.get());
                 let other = guest::member_of_owner(binding, &address.initial, &stored);
                 // Behind a gate the page takes its own member's cluster for the owner.

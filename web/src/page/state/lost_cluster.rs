@@ -26,7 +26,7 @@ impl Page {
         self.lost_cluster.set_value(lost.map(ClusterId));
         effect(move || {
             let is_in_memory = |name: &String| {
-                self.roster
+                self.members
                     .lifecycle(name)
                     .is_some_and(|lifecycle| Lifecycle::in_memory(&lifecycle))
             };
@@ -34,7 +34,7 @@ impl Page {
             // and the next page needs the id.
             if self.hosting.lifecycles.with(|lifecycles| !lifecycles.is_empty()) {
                 let ends =
-                    self.cluster_id().filter(|_| self.roster.names().iter().all(is_in_memory));
+                    self.cluster_id().filter(|_| self.members.names().iter().all(is_in_memory));
                 storage::set_session(&name, ends.map(|id| id.0.to_string()).as_deref());
             }
         });

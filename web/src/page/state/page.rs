@@ -10,7 +10,7 @@ use wasm_bindgen_futures::spawn_local;
 use crate::browser::channel::Channel;
 use crate::browser::{build, offline, time, visit};
 use crate::cluster::rules::card;
-use crate::cluster::state::{experiments, roster};
+use crate::cluster::state::{experiments, members};
 use crate::data::state::{archive, quota};
 use crate::learn::state::lesson_facts;
 use crate::page::rules::address::Address;
@@ -45,7 +45,7 @@ pub(crate) struct Page {
     pub(super) address: StoredValue<Address>,
     /// The kind of server that the page comes from.
     pub(crate) source: Source,
-    pub(crate) roster: roster::Roster,
+    pub(crate) members: members::MemberTable,
     pub(crate) connection: Connection,
     pub(crate) relay: hub::Relay,
     pub(crate) hosting: hosting::Hosting,
@@ -82,12 +82,12 @@ impl Page {
             memo(move || local.with(knows_leader) || remote.with(knows_leader)),
         );
         let (address, channel) = (StoredValue::new(address), StoredValue::default());
-        let roster = roster::Roster::new(address, source, hosting, relay);
+        let members = members::MemberTable::new(address, source, hosting, relay);
         let alarms = alarms::Alarms::new(connection);
         let page = Self {
             address,
             source,
-            roster,
+            members,
             connection,
             relay,
             hosting,
@@ -95,7 +95,7 @@ impl Page {
             member_sessions: ports::MemberSessions::default(),
             alarms,
             quota: quota::Quota::default(),
-            experiments: experiments::Experiments::new(hosting, roster),
+            experiments: experiments::Experiments::new(hosting, members),
             lesson_facts: lesson_facts::LessonFacts::new(),
             archive_folder: archive::ArchiveFolder::new(address, hosting, alarms, channel),
             lost_cluster: StoredValue::default(),
@@ -158,14 +158,14 @@ impl Page {
                 && !visit::is_local(),
             is_hub_down: link == Link::Down,
             is_isolated: link == Link::Alone,
-            in_memory: self.roster.in_memory(),
+            in_memory: self.members.in_memory(),
             has_formed: self.cluster_id().is_some(),
             has_older_cluster: self
                 .hosting
                 .directories
                 .with(|all| plan::has_older_cluster(all, self.relay.binding.get())),
-            observers: self.roster.non_voters(),
-            cards: self.roster.cards(),
+            observers: self.members.non_voters(),
+            cards: self.members.cards(),
             alarms: self.alarms.raised.with(|alarms| alarms.iter().map(named).collect()),
         })
     }
@@ -173,7 +173,7 @@ impl Page {
     /// Whether a majority of the voters runs, and a member knows a leader. The second alone is not
     /// enough, because a guest at rest does not notice that its leader is gone.
     pub(crate) fn has_majority(self) -> bool {
-        self.connection.has_leader.get() && self.roster.quorum().holds()
+        self.connection.has_leader.get() && self.members.quorum().holds()
     }
 
     /// The cluster's id, once it has formed.

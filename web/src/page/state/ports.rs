@@ -95,7 +95,7 @@ impl Ports {
         Port::open(port, move |port, body| {
             let Some(message) = self.decode_as_user(&body) else { return };
             self.observe(job, &message);
-            let runs = untrack(|| self.page.roster.lifecycle(&name))
+            let runs = untrack(|| self.page.members.lifecycle(&name))
                 .is_some_and(|state| state.is_serving());
             ports.update_value(|ports| drop(ports.insert(session, port.clone())));
             let stopped =

@@ -153,7 +153,7 @@ impl Carrier for Page {
     }
 
     fn member_name(&self, id: u64) -> String {
-        self.roster.name_of(id).unwrap_or_else(|| format!("{id:x}"))
+        self.members.name_of(id).unwrap_or_else(|| format!("{id:x}"))
     }
 
     fn problems(&self) -> Vec<Notice> {

@@ -48,9 +48,9 @@ impl Page {
     pub(crate) fn handle_page_transitions(self) {
         let before: StoredValue<LiteMap<String, Lifecycle>> = StoredValue::new(LiteMap::new());
         let has_user = move || self.connection.login.user.read_untracked().is_some();
-        let roster = self.roster;
+        let members = self.members;
         visit::ask_before_leaving(move || {
-            quorum::others_depend(&roster.cards(), &roster.non_voters())
+            quorum::others_depend(&members.cards(), &members.non_voters())
         });
         let left = window_event_listener_untyped("pagehide", move |_| {
             before.set_value(self.release_all_members());

@@ -23,7 +23,7 @@ pub(crate) fn AdminSection(section: Section) -> impl IntoView {
     let (of_login, ports) = (connection(), Ports::new(page, connection()));
     let serve = Closure::<dyn Fn(MessagePort)>::new(move |port| ports.serve(port)).into_js_value();
     let (is_guest, is_drawn) =
-        (memo(move || page.roster.is_page_of_guest()), StoredValue::new(false));
+        (memo(move || page.members.is_page_of_guest()), StoredValue::new(false));
     on_cleanup(move || {
         if is_drawn.get_value() {
             spawn_local(async { drop(script::call(CONSOLE, "closeRemoved", JsValue::NULL).await) });

@@ -67,7 +67,7 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
 fn Cluster(address: Address, source: Source) -> impl IntoView {
     let cluster = address.cluster.clone();
     let page = Page::open(address, source);
-    let title = memo(move || title::title(&cluster, &page.roster.local_members()));
+    let title = memo(move || title::title(&cluster, &page.members.local_members()));
     effect(move || title.with(|title| document().set_title(title)));
     provide_context(page);
     provide_context(IsInviting::new(&page.address().cluster));

@@ -23,7 +23,7 @@ const WAYS: [(&str, &str, &str); 3] = [
 #[component]
 pub(crate) fn FirstScreen(live: Live, lessons: Lessons) -> impl IntoView {
     let page = page();
-    let is_in_browser = memo(move || page.roster.is_in_browser());
+    let is_in_browser = memo(move || page.members.is_in_browser());
     let way = move |(lesson, name, about): (&'static str, &'static str, &'static str)| {
         let (href, target) = (visit::practice_url(lesson), visit::PRACTICE_TAB);
         // Following the link would restart the members.

@@ -15,7 +15,7 @@ pub(crate) fn Header(#[prop(optional)] has_sections: bool) -> impl IntoView {
     let page = page();
     let cluster = page.address().cluster;
     let id = move || page.cluster_id().map(|id| id.to_string());
-    let revision = move || page.roster.revision().map(|revision| revision.to_string());
+    let revision = move || page.members.revision().map(|revision| revision.to_string());
     let link = move || link_state(&page.relay.link.get(), page.source);
     view! {
         <header class="top">

@@ -37,7 +37,7 @@ pub(crate) fn Notices() -> impl IntoView {
 #[component]
 fn NoticeBox(notice: Notice) -> impl IntoView {
     let (prompt, page) = (expect_context::<RebindPrompt>(), page());
-    let run_here = move |_| page.roster.without_tab().iter().for_each(|name| page.run_here(name));
+    let run_here = move |_| page.members.without_tab().iter().for_each(|name| page.run_here(name));
     let action = match notice {
         Notice::OldBuild => view! {
             <button type="button" class="primary" on:click=move |_| reload()>"Reload"</button>
@@ -45,10 +45,10 @@ fn NoticeBox(notice: Notice) -> impl IntoView {
         .into_any(),
         Notice::NoMajority { .. } => view! {
             <button type="button" class="primary" on:click=run_here
-                hidden=move || page.roster.without_tab().is_empty()>"Run in this tab"</button>
+                hidden=move || page.members.without_tab().is_empty()>"Run in this tab"</button>
         }
         .into_any(),
-        _ if untrack(|| page.roster.is_page_of_guest()) => ().into_any(),
+        _ if untrack(|| page.members.is_page_of_guest()) => ().into_any(),
         Notice::Away { has_older_cluster } => view! {
             <div class="actions">
                 <button type="button" hidden=!has_older_cluster

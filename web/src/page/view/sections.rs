@@ -54,14 +54,14 @@ pub(crate) fn go_to(section: Section) {
 
 #[component]
 pub(crate) fn Navigation() -> impl IntoView {
-    let (sections, roster) = (sections(), page().roster);
+    let (sections, members) = (sections(), page().members);
     let link = move |section: Section| {
         let is_for_hosts = matches!(section, Section::Space | Section::Access | Section::Data);
         let target =
             move || if section == Section::Cluster { sections.cluster_view.get() } else { section };
         view! {
             <a
-                hidden=move || is_for_hosts && roster.is_page_of_guest()
+                hidden=move || is_for_hosts && members.is_page_of_guest()
                 href=move || target().address()
                 aria-current=move || (sections.current.get() == target()).then_some("page")
             >

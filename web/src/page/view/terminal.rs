@@ -188,18 +188,18 @@ fn describe(page: Page, backup: Option<OpenedBackup>, description: &JsValue) {
     let url = (!is_url_of_another_cluster).then(|| server_url(page));
     let hosted: js_sys::Array = page.hosting.hosted().into_iter().map(JsValue::from).collect();
     let stopped = page
-        .roster
+        .members
         .names()
         .into_iter()
-        .filter(|name| page.roster.is_voter(name) && !page.roster.card(name).state.runs());
+        .filter(|name| page.members.is_voter(name) && !page.members.card(name).state.runs());
     // A member that is left alone notices only at its election timeout that it has no leader.
-    let has_leader = page.connection.has_leader.get() && page.roster.quorum().holds();
+    let has_leader = page.connection.has_leader.get() && page.members.quorum().holds();
     let properties = [
         ("hasLeader", has_leader.into()),
         ("stopped", stopped.map(JsValue::from).collect::<js_sys::Array>().into()),
         ("url", url.into()),
         ("isServer", (page.source == Source::Server).into()),
-        ("isInBrowser", (page.source == Source::Branch || page.roster.is_in_browser()).into()),
+        ("isInBrowser", (page.source == Source::Branch || page.members.is_in_browser()).into()),
         ("hosted", hosted.into()),
         ("backup", backup.and_then(OpenedBackup::file_name).into()),
     ];

@@ -1,5 +1,5 @@
-//! The life of a guest's member in the page, as its user is told. Each state has a sentence, and a
-//! [way on](WayOn).
+//! The state of a guest's member in the page, as its user is told. Each state has a sentence, and a
+//! [next action](NextAction).
 //!
 //! ```text
 //!  Unclaimed ─lock─► Joining ◄──► AwaitsLeader          from any state, and back:
@@ -23,7 +23,7 @@ use crate::page::rules::plan::{self, Binding, Directories};
 
 /// The state of a guest's member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum GuestState {
     /// The page may not run members.
     CannotRun,
     /// No tab holds the member's lock.
@@ -52,9 +52,9 @@ pub enum Life {
     Refused(String),
 }
 
-/// How a guest gets on from a state.
+/// What takes a guest out of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WayOn {
+pub enum NextAction {
     /// The user need not do anything.
     Wait,
     /// The page takes the member's lock, without a button.
@@ -71,7 +71,7 @@ pub enum WayOn {
 
 /// The inputs from which the state of a guest's member follows.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct Inputs {
     /// Whether the page may run members.
     pub may_host: bool,
     /// The member's state, if this page holds its lock.
@@ -92,25 +92,25 @@ pub struct Facts {
     pub was_removed: bool,
 }
 
-impl Life {
+impl GuestState {
     /// The state of a guest's member.
-    pub fn of(facts: &Facts) -> Self {
-        let phase = facts.lifecycle.as_ref().map(|lifecycle| &lifecycle.phase);
-        let report = facts.report.as_ref().filter(|_| phase == Some(&Phase::Running));
+    pub fn of(inputs: &Inputs) -> Self {
+        let phase = inputs.lifecycle.as_ref().map(|lifecycle| &lifecycle.phase);
+        let report = inputs.report.as_ref().filter(|_| phase == Some(&Phase::Running));
         match (phase, report.map(|report| &report.role)) {
-            _ if !facts.may_host => Self::CannotRun,
-            _ if facts.is_superseded => Self::OtherCluster,
+            _ if !inputs.may_host => Self::CannotRun,
+            _ if inputs.is_superseded => Self::OtherCluster,
             (Some(Phase::Halted(why) | Phase::Failed(why)), _)
             | (_, Some(Role::Refused(why) | Role::Halted(why))) => Self::after_refusal(why),
-            _ if facts.was_removed => Self::Removed,
+            _ if inputs.was_removed => Self::Removed,
             (Some(Phase::Lost), _) => Self::Refused("its data was in memory, and is lost".into()),
             (Some(Phase::Leaving | Phase::Stopped | Phase::Killed | Phase::Paused), _) => {
                 Self::Stopped
             }
-            (None, _) if facts.is_locked => Self::OtherTab,
-            (None, _) if !facts.is_locking => Self::Unclaimed,
-            _ if facts.is_offline => Self::Offline,
-            (_, Some(Role::Waiting { .. })) if facts.is_leaderless => Self::AwaitsLeader,
+            (None, _) if inputs.is_locked => Self::OtherTab,
+            (None, _) if !inputs.is_locking => Self::Unclaimed,
+            _ if inputs.is_offline => Self::Offline,
+            (_, Some(Role::Waiting { .. })) if inputs.is_leaderless => Self::AwaitsLeader,
             (_, None | Some(Role::Waiting { .. })) => Self::Joining,
             _ if report.is_some_and(|report| report.download.is_some()) => Self::CatchingUp,
             _ => Self::Member,
@@ -128,22 +128,22 @@ impl Life {
         }
     }
 
-    /// The way on. `has_invitation` is whether the page's URL has one.
-    pub fn way_on(&self, has_invitation: bool) -> WayOn {
+    /// The next action. `has_invitation` is whether the page's URL has one.
+    pub fn next_action(&self, has_invitation: bool) -> NextAction {
         match self {
-            Self::Unclaimed => WayOn::Claim,
-            Self::OtherTab => WayOn::MoveHere,
-            Self::Stopped => WayOn::Restart,
+            Self::Unclaimed => NextAction::Claim,
+            Self::OtherTab => NextAction::MoveHere,
+            Self::Stopped => NextAction::Restart,
             Self::Removed | Self::OtherCluster | Self::Refused(_) if has_invitation => {
-                WayOn::JoinAgain
+                NextAction::JoinAgain
             }
-            Self::Removed | Self::OtherCluster | Self::Refused(_) => WayOn::NewLink,
-            Self::CannotRun | Self::InvitationEnded => WayOn::NewLink,
+            Self::Removed | Self::OtherCluster | Self::Refused(_) => NextAction::NewLink,
+            Self::CannotRun | Self::InvitationEnded => NextAction::NewLink,
             Self::Joining
             | Self::AwaitsLeader
             | Self::CatchingUp
             | Self::Member
-            | Self::Offline => WayOn::Wait,
+            | Self::Offline => NextAction::Wait,
         }
     }
 
@@ -167,13 +167,13 @@ impl Life {
             }
             Self::Refused(why) => &format!("Your member cannot take part. {}", as_sentence(why)),
         };
-        let needs_link = self.way_on(has_invitation) == WayOn::NewLink;
+        let needs_link = self.next_action(has_invitation) == NextAction::NewLink;
         [text, if needs_link { " Ask for a new link." } else { "" }].concat()
     }
 
     /// Whether the member will never take part again.
     pub fn has_ended(&self) -> bool {
-        self.way_on(false) == WayOn::NewLink
+        self.next_action(false) == NextAction::NewLink
     }
 }
 

@@ -1,5 +1,5 @@
 //! A browser lives through random events of a class. Each sentence must be true, and a user who
-//! has a valid link and takes the ways on must become a member.
+//! has a valid link and takes the next actions must become a member.
 
 use std::collections::BTreeSet;
 
@@ -47,8 +47,8 @@ impl World {
         Binding::Bound(ClusterId(self.cluster))
     }
 
-    fn life(&self) -> Life {
-        Life::of(&Facts {
+    fn state(&self) -> GuestState {
+        GuestState::of(&Inputs {
             may_host: true,
             lifecycle: self.tab.lifecycle.clone(),
             report: self.tab.report.clone(),
@@ -56,7 +56,7 @@ impl World {
             is_offline: self.is_offline,
             is_leaderless: self.is_leaderless,
             is_superseded: is_superseded(&self.tab.member, self.binding(), &self.directories),
-            ..Facts::default()
+            ..Inputs::default()
         })
     }
 
@@ -84,17 +84,17 @@ impl World {
 
     /// What happens without the user: the page acts, and the member talks to its cluster.
     fn step(&mut self) {
-        match self.life() {
-            Life::Unclaimed => {
+        match self.state() {
+            GuestState::Unclaimed => {
                 self.tab.lifecycle = Some(Lifecycle::default());
                 self.apply(MemberEvent::Started);
             }
-            Life::OtherCluster if self.tab.is_stored => {
+            GuestState::OtherCluster if self.tab.is_stored => {
                 let member = member_of_owner(self.binding(), &[], &self.directories);
                 self.load(self.tab.link, member, false);
             }
-            Life::InvitationEnded => self.last = None,
-            life if life.has_ended() => {}
+            GuestState::InvitationEnded => self.last = None,
+            state if state.has_ended() => {}
             _ if self.tab.lifecycle.as_ref().is_some_and(Lifecycle::runs) => self.run_member(),
             _ => {}
         }
@@ -124,13 +124,13 @@ impl World {
         self.apply(MemberEvent::Reported);
     }
 
-    fn take_way_on(&mut self) {
-        match self.life().way_on(self.tab.link.is_some()) {
-            WayOn::Wait | WayOn::Claim => {}
-            WayOn::MoveHere => self.has_other_tab = false,
-            WayOn::Restart => self.apply(MemberEvent::Started),
-            WayOn::JoinAgain => self.load(self.tab.link, None, false),
-            WayOn::NewLink => self.follow(self.valid_link),
+    fn take_next_action(&mut self) {
+        match self.state().next_action(self.tab.link.is_some()) {
+            NextAction::Wait | NextAction::Claim => {}
+            NextAction::MoveHere => self.has_other_tab = false,
+            NextAction::Restart => self.apply(MemberEvent::Started),
+            NextAction::JoinAgain => self.load(self.tab.link, None, false),
+            NextAction::NewLink => self.follow(self.valid_link),
         }
     }
 
@@ -150,31 +150,31 @@ impl World {
             8 => (self.has_other_tab, self.tab.lifecycle) = (!self.has_other_tab, None),
             9 => self.apply(MemberEvent::Left),
             10 => self.apply(MemberEvent::Failed { reason: "damaged".into(), retry: false }),
-            11 | 12 => self.take_way_on(),
+            11 | 12 => self.take_next_action(),
             _ => self.step(),
         }
     }
 
     /// Whether what the state's sentence says is so. A member may learn late what has happened.
-    fn is_true(&self, life: &Life) -> bool {
+    fn is_true(&self, state: &GuestState) -> bool {
         let phase = self.tab.lifecycle.as_ref().map(|lifecycle| &lifecycle.phase);
         let clusters = self.directories.get(&self.tab.member).map(|it| &it.clusters[..]);
         let is_of_cluster = clusters == Some(&[ClusterId(self.cluster)]);
-        match life {
-            Life::CannotRun => false,
-            Life::Unclaimed => phase.is_none() && !self.has_other_tab,
-            Life::OtherTab => phase.is_none() && self.has_other_tab,
-            Life::Joining => matches!(phase, Some(Phase::Starting | Phase::Running)),
-            Life::AwaitsLeader => self.is_leaderless && !self.was_admitted(),
-            Life::CatchingUp | Life::Member => {
+        match state {
+            GuestState::CannotRun => false,
+            GuestState::Unclaimed => phase.is_none() && !self.has_other_tab,
+            GuestState::OtherTab => phase.is_none() && self.has_other_tab,
+            GuestState::Joining => matches!(phase, Some(Phase::Starting | Phase::Running)),
+            GuestState::AwaitsLeader => self.is_leaderless && !self.was_admitted(),
+            GuestState::CatchingUp | GuestState::Member => {
                 is_of_cluster && phase == Some(&Phase::Running) && !self.is_offline
             }
-            Life::Offline => self.is_offline,
-            Life::Stopped => phase == Some(&Phase::Stopped),
-            Life::Removed => is_of_cluster && !self.members.contains(&self.tab.member),
-            Life::OtherCluster => self.was_admitted() && !is_of_cluster,
-            Life::InvitationEnded => self.tab.link != Some(self.valid_link),
-            Life::Refused(why) => phase == Some(&Phase::Failed(why.clone())),
+            GuestState::Offline => self.is_offline,
+            GuestState::Stopped => phase == Some(&Phase::Stopped),
+            GuestState::Removed => is_of_cluster && !self.members.contains(&self.tab.member),
+            GuestState::OtherCluster => self.was_admitted() && !is_of_cluster,
+            GuestState::InvitationEnded => self.tab.link != Some(self.valid_link),
+            GuestState::Refused(why) => phase == Some(&Phase::Failed(why.clone())),
         }
     }
 }
@@ -188,16 +188,16 @@ fn each_state_has_a_true_sentence_and_a_way_into_the_cluster() {
         for _ in 0..EVENTS {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             world.happen((random >> 33) % 26);
-            let life = world.life();
-            assert!(world.is_true(&life), "seed {seed}: {}", life.sentence(true));
-            seen.insert(format!("{life:?}"));
+            let state = world.state();
+            assert!(world.is_true(&state), "seed {seed}: {}", state.sentence(true));
+            seen.insert(format!("{state:?}"));
         }
         (world.is_leaderless, world.is_offline) = (false, false);
         for _ in 0..STEPS_MAX {
             world.step();
-            world.take_way_on();
+            world.take_next_action();
         }
-        assert_eq!(world.life(), Life::Member, "seed {seed}");
+        assert_eq!(world.state(), GuestState::Member, "seed {seed}");
         assert!(world.members.contains(&world.tab.member), "seed {seed}");
     }
     assert_eq!(seen.len(), STATES, "{seen:?}");
@@ -208,21 +208,21 @@ fn a_removed_guest_rejoins_only_by_the_button() {
     let mut world = World::default();
     let settle = |world: &mut World| {
         (0..STEPS_MAX).for_each(|_| world.step());
-        world.life()
+        world.state()
     };
     world.follow(0);
-    assert_eq!(settle(&mut world), Life::Member);
+    assert_eq!(settle(&mut world), GuestState::Member);
     world.members.clear();
     world.follow(0);
-    assert_eq!(settle(&mut world), Life::Removed);
-    world.take_way_on();
-    assert_eq!((settle(&mut world), world.directories.len()), (Life::Member, 2));
+    assert_eq!(settle(&mut world), GuestState::Removed);
+    world.take_next_action();
+    assert_eq!((settle(&mut world), world.directories.len()), (GuestState::Member, 2));
 }
 
 #[test]
 fn a_guest_in_memory_stays_removed_after_a_reload() {
-    let facts = Facts { may_host: true, was_removed: true, ..Facts::default() };
-    assert_eq!(Life::of(&facts), Life::Removed);
-    assert!(Life::Removed.sentence(false).ends_with("Ask for a new link."));
-    assert_eq!(Life::of(&Facts::default()), Life::CannotRun);
+    let inputs = Inputs { may_host: true, was_removed: true, ..Inputs::default() };
+    assert_eq!(GuestState::of(&inputs), GuestState::Removed);
+    assert!(GuestState::Removed.sentence(false).ends_with("Ask for a new link."));
+    assert_eq!(GuestState::of(&Inputs::default()), GuestState::CannotRun);
 }

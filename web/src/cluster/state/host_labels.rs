@@ -10,16 +10,16 @@ use crate::page::Page;
 use crate::page::state::connection::Connection;
 use crate::reactive::{effect, memo};
 
-/// The place of each member, by name.
-pub(crate) type Places = Memo<Vec<(String, &'static str)>>;
+/// The kind of host that runs each member, in words, by the member's name.
+pub(crate) type HostLabels = Memo<Vec<(String, &'static str)>>;
 
-pub(crate) fn places(page: Page, connection: Connection) -> Places {
+pub(crate) fn host_labels(page: Page, connection: Connection) -> HostLabels {
     let (listed, edge) = (RwSignal::new(Vec::<Member>::new()), RwSignal::new(Vec::new()));
     let is_remote = move |(name, card): &(String, Card)| {
         let is_here = matches!(card.location, Location::Here | Location::OtherTab);
-        !is_here && card.state.runs() && page.roster.is_voter(name)
+        !is_here && card.state.runs() && page.members.is_voter(name)
     };
-    let remote = memo(move || Vec::from_iter(page.roster.cards().into_iter().filter(is_remote)));
+    let remote = memo(move || Vec::from_iter(page.members.cards().into_iter().filter(is_remote)));
     effect(move || {
         if !remote.read().is_empty() && connection.is_reachable.get() {
             connection.spawn(async move {
@@ -31,9 +31,9 @@ pub(crate) fn places(page: Page, connection: Connection) -> Places {
             });
         }
     });
-    let place = move |(name, card): (String, Card)| {
+    let label = move |(name, card): (String, Card)| {
         let urls = listed.read().iter().find(|it| it.name == name).map(|it| it.client_urls.len());
-        let place = match (card.location, urls) {
+        let label = match (card.location, urls) {
             (Location::Here | Location::OtherTab, _) => card.location.text(),
             _ if !card.state.runs() => "",
             _ if edge.read().iter().any(|edge| *edge == name || edge == "*") => "at the edge",
@@ -41,7 +41,7 @@ pub(crate) fn places(page: Page, connection: Connection) -> Places {
             (Location::OtherBrowser, Some(_)) => "on a server",
             (location, _) => location.text(),
         };
-        (name, place)
+        (name, label)
     };
-    memo(move || page.roster.cards().into_iter().map(place).collect())
+    memo(move || page.members.cards().into_iter().map(label).collect())
 }

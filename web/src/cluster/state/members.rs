@@ -8,7 +8,7 @@ use litemap::LiteMap;
 
 use crate::cluster::rules::card::{self, Card, Facts, Location, State};
 use crate::cluster::rules::quorum::Quorum;
-use crate::cluster::rules::{name, native, roster};
+use crate::cluster::rules::{listing, name, native};
 use crate::page::Link;
 use crate::page::rules::address::Address;
 use crate::page::rules::lifecycle::{Lifecycle, Storage};
@@ -21,7 +21,7 @@ use crate::reactive::memo;
 
 /// The members of the cluster. Copies share the same state.
 #[derive(Clone, Copy)]
-pub(crate) struct Roster {
+pub(crate) struct MemberTable {
     address: StoredValue<Address>,
     source: Source,
     hosting: Hosting,
@@ -42,7 +42,7 @@ struct Ranks {
     guests: Vec<String>,
 }
 
-impl Roster {
+impl MemberTable {
     pub(crate) fn new(
         address: StoredValue<Address>,
         source: Source,
@@ -52,7 +52,7 @@ impl Roster {
         let listed = Memo::new(move |known: Option<&Vec<String>>| {
             let reported = with_reports(hosting, relay, |reports| match source {
                 Source::Server => native::names(reports.iter().copied()),
-                _ => roster::names(reports),
+                _ => listing::names(reports),
             });
             match known {
                 _ if !reported.is_empty() => reported,
@@ -63,14 +63,14 @@ impl Roster {
         });
         let ranks = Memo::new(move |known: Option<&Ranks>| {
             let reported = with_reports(hosting, relay, |reports| {
-                let MemberReport { observers, guests, .. } = roster::best_informed(reports)?;
+                let MemberReport { observers, guests, .. } = listing::best_informed(reports)?;
                 Some(Ranks { observers: observers.clone(), guests: guests.clone() })
             });
             reported.or_else(|| known.cloned()).unwrap_or_default()
         });
         let names = memo(move || with_hosted(listed.get(), hosting, relay.binding.get()));
-        let roster = Self { address, source, hosting, relay, listed, names, ranks, cards: None };
-        Self { cards: Some(memo(move || roster.cards())), ..roster }
+        let members = Self { address, source, hosting, relay, listed, names, ranks, cards: None };
+        Self { cards: Some(memo(move || members.cards())), ..members }
     }
 
     /// A member's newest report, if it runs.
@@ -236,7 +236,8 @@ impl Roster {
 
     /// The members according to a leader, each with whether it votes; none without a leader.
     pub(crate) fn votes(self) -> Vec<(String, bool)> {
-        let names = self.with_reports(|reports| native::names(roster::leader(reports).into_iter()));
+        let names =
+            self.with_reports(|reports| native::names(listing::leader(reports).into_iter()));
         names.into_iter().map(|name| (name.clone(), !self.is_observer(&name))).collect()
     }
 
