@@ -49,7 +49,6 @@ pub fn start() {
         };
         reload_for_invitations(address.as_ref().ok().and_then(|address| address.join.clone()));
         page::view::terminal::keep_practice_files_apart();
-        remove_loading();
         mount_to_body(move || view! { <App address source/> });
     });
 }

@@ -179,9 +179,18 @@ impl Drop for Worker {
     }
 }
 
-/// Takes the Worker of this name that `assets/early-workers.js` has started, if there is one.
+/// The Workers that `assets/early-workers.js` has started and the page has not taken, by name.
+fn early_workers() -> Option<Map> {
+    js::get(&js_sys::global(), "earlyWorkers").dyn_into().ok()
+}
+
+/// Whether Workers wait for this page's members, whose locks were free when the page began to load.
+pub(crate) fn has_early_workers() -> bool {
+    early_workers().is_some_and(|early| early.size() > 0)
+}
+
 fn take_early(name: &str) -> Option<web_sys::Worker> {
-    let early = js::get(&js_sys::global(), "earlyWorkers").dyn_into::<Map>().ok()?;
+    let early = early_workers()?;
     let worker = early.get(&name.into());
     early.delete(&name.into());
     worker.is_object().then(|| worker.unchecked_into())

@@ -47,6 +47,7 @@ pub(crate) mod state {
     pub(crate) mod pager;
     pub(crate) mod ports;
     pub(crate) mod rebind;
+    pub(crate) mod reports;
     pub(crate) mod restore;
     pub(crate) mod routing;
     pub(crate) mod tabs;

@@ -12,6 +12,7 @@ use crate::browser::locks::LockGuard;
 use crate::browser::worker::{ToWorker, Worker};
 use crate::page::rules::lifecycle::{Lifecycle, Phase};
 use crate::page::rules::plan::Directories;
+use crate::page::state::reports::ReportBatch;
 
 /// How long a member may take to shut down gracefully. After that it is terminated, as in a crash.
 const LEAVE_TIMEOUT_MS: u32 = 1500;
@@ -22,6 +23,7 @@ pub(crate) struct Hosting {
     pub(crate) hosts: StoredValue<LiteMap<String, Host>, LocalStorage>,
     pub(crate) lifecycles: RwSignal<LiteMap<String, Lifecycle>>,
     pub(crate) reports: RwSignal<LiteMap<String, MemberReport>>,
+    pub(crate) batch: ReportBatch,
     pub(crate) pending_locks: RwSignal<u32>,
     /// Members whose lock any page of this browser holds.
     pub(crate) locked: RwSignal<BTreeSet<String>>,
@@ -73,6 +75,12 @@ impl Hosting {
             let found = lifecycles.iter().filter(|(_, lifecycle)| lifecycle.phase == *phase);
             found.map(|(name, _)| name.clone()).collect()
         })
+    }
+
+    /// Whether a member of this page still waits for its lock, or for the hub.
+    pub(crate) fn has_unstarted_members(self) -> bool {
+        let is_waiting = |lifecycle: &Lifecycle| lifecycle.phase == Phase::WaitingForHub;
+        self.pending_locks.get() > 0 || self.lifecycles.read().values().any(is_waiting)
     }
 
     pub(crate) fn worker_id(self, name: &str) -> Option<u32> {

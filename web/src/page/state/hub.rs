@@ -18,19 +18,12 @@ use crate::page::rules::plan::Binding;
 use crate::page::rules::route::Route;
 use crate::page::rules::source::Source;
 use crate::page::state::rebind::Resolver;
+use crate::page::state::reports::ReportBatch;
 use crate::page::{Link, Page};
 
 /// The consecutive failures before the hub is shown as unreachable, so that a quick restart of the
 /// hub causes no notice.
 const FAILURES_BEFORE_NOTICE: u32 = 3;
-
-/// With more members than this, their reports are collected for some time before they are shown:
-/// each write and each new member brings several from every member.
-const PROMPT_REPORTS_MAX: usize = 7;
-const COLLECT_REPORTS_MS: u32 = 500;
-/// The reports of fewer members are collected for one frame of the display, unless a role changes.
-/// A page that was stopped receives thousands at once, and would otherwise draw each of them.
-const FRAME_MS: u32 = 16;
 
 /// The link to the relay, and what the relay has told. Copies share the same state.
 #[derive(Clone, Copy)]
@@ -42,6 +35,7 @@ pub(crate) struct Relay {
     pub(crate) present: RwSignal<LiteMap<String, MemberIdentity>>,
     /// Reports that came through the hub.
     pub(crate) reports: RwSignal<LiteMap<String, MemberReport>>,
+    batch: ReportBatch,
     /// A random secret that is shared only with the hub and this page's Workers.
     pub(crate) secret: StoredValue<String>,
     pub(crate) pending_rebind: StoredValue<Option<Resolver>, LocalStorage>,
@@ -56,6 +50,7 @@ impl Relay {
             binding: Default::default(),
             present: Default::default(),
             reports: Default::default(),
+            batch: Default::default(),
             secret,
             pending_rebind: Default::default(),
             hub: Default::default(),
@@ -78,8 +73,6 @@ struct Hub {
     failures: u32,
     /// Incremented for each link, so that a retry for an older link is dropped.
     link_number: u32,
-    /// Whether reports are stored, but not shown yet.
-    has_unshown_reports: bool,
 }
 
 enum Transport {
@@ -283,19 +276,7 @@ impl Page {
 
     fn handle_remote_report(self, report: MemberReport) {
         self.bind_if_free(report.cluster);
-        let Relay { reports, hub, .. } = self.relay;
-        let role = report.role.clone();
-        let previous = reports.write_untracked().insert(report.name.clone(), report);
-        let is_small = reports.read_untracked().len() <= PROMPT_REPORTS_MAX;
-        if is_small && previous.is_none_or(|previous| previous.role != role) {
-            reports.notify();
-        } else if !std::mem::replace(&mut hub.write_value().has_unshown_reports, true) {
-            spawn_local(async move {
-                time::sleep(if is_small { FRAME_MS } else { COLLECT_REPORTS_MS }).await;
-                hub.write_value().has_unshown_reports = false;
-                reports.notify();
-            });
-        }
+        self.relay.batch.insert(self.relay.reports, report);
         if self.source.runs_members() {
             self.start_absent_member();
             self.acquire_unreachable_members();

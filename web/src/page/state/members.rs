@@ -330,7 +330,7 @@ impl Page {
                 let report = *report;
                 self.bind_if_free(report.cluster);
                 self.hosting.lost_in_task.maybe_update(|lost| lost.remove(name));
-                self.hosting.reports.update(|reports| drop(reports.insert(name.into(), report)));
+                self.hosting.batch.insert(self.hosting.reports, report);
                 self.apply_event(name, MemberEvent::Reported);
                 self.reroute();
             }

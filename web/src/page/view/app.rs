@@ -3,9 +3,10 @@
 use leptos::ev::CustomEvent;
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
+use wasm_bindgen_futures::spawn_local;
 
 use crate::branch::view::branch::BranchPage;
-use crate::browser::visit;
+use crate::browser::{time, visit, worker};
 use crate::cluster::view::guest::NameForm;
 use crate::cluster::view::invite::IsInviting;
 use crate::cluster::view::live::Live;
@@ -35,16 +36,26 @@ use crate::page::view::login::{LoginForm, PerLogin};
 use crate::page::view::notices::Notices;
 use crate::page::view::sections::{Sections, Shown};
 use crate::page::view::terminal::{self, Terminal};
-use crate::reactive::{effect, memo};
+use crate::reactive::{Show, effect, memo};
 use crate::shared::rules::progress::Progress;
 use crate::shared::view::confirm;
 use crate::shared::view::progress::ProgressLines;
+use crate::start::remove_loading;
+
+/// The longest time for which the first drawing waits for the page's members to start.
+const MEMBERS_FIRST_MS: u32 = 400;
 
 /// The page for an address, or the error in the address.
 #[component]
 pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl IntoView {
     provide_context(RebindPrompt::default());
     confirm::ignore_repeats();
+    let is_drawn = RwSignal::new(true);
+    effect(move || {
+        if is_drawn.get() {
+            remove_loading();
+        }
+    });
     match address {
         Ok(address) if source == Source::Server && visit::parameter("branch").is_some() => {
             provide_context(terminal::TerminalInput::default());
@@ -54,17 +65,17 @@ pub(crate) fn App(address: Result<Address, String>, source: Source) -> impl Into
             let address = RwSignal::new(address);
             let page = move || match address.get() {
                 Address { member: None, .. } => view! { <NameForm address/> }.into_any(),
-                address => view! { <Cluster address source/> }.into_any(),
+                address => view! { <Cluster address source is_drawn/> }.into_any(),
             };
             page.into_any()
         }
-        Ok(address) => view! { <Cluster address source/> }.into_any(),
+        Ok(address) => view! { <Cluster address source is_drawn/> }.into_any(),
         Err(error) => view! { <InvalidAddress error/> }.into_any(),
     }
 }
 
 #[component]
-fn Cluster(address: Address, source: Source) -> impl IntoView {
+fn Cluster(address: Address, source: Source, is_drawn: RwSignal<bool>) -> impl IntoView {
     let cluster = address.cluster.clone();
     let page = Page::open(address, source);
     let title = memo(move || title::title(&cluster, &page.members.local_members()));
@@ -104,23 +115,44 @@ fn Cluster(address: Address, source: Source) -> impl IntoView {
             lessons.close();
         }
     });
+    draw_after_members_start(page, is_drawn);
     view! {
-        <Header has_sections=true/>
-        <div class="workspace">
-            <main>
-                <LoginForm/>
-                <Notices/>
-                <BackupOffer/>
-                <PerLogin connection><AllSections live lessons/></PerLogin>
-            </main>
-            <LessonPanel lessons/>
-        </div>
-        <PerLogin connection>
-            {source.runs_members().then(|| view! { <RebindDialog/> })}
-            <Terminal alone=false/>
-        </PerLogin>
+        <Show when=move || is_drawn.get()>
+            <Header has_sections=true/>
+            <div class="workspace">
+                <main>
+                    <LoginForm/>
+                    <Notices/>
+                    <BackupOffer/>
+                    <PerLogin connection><AllSections live lessons/></PerLogin>
+                </main>
+                <LessonPanel lessons/>
+            </div>
+            <PerLogin connection>
+                {source.runs_members().then(|| view! { <RebindDialog/> })}
+                <Terminal alone=false/>
+            </PerLogin>
+        </Show>
     }
     .into_any()
+}
+
+/// Delays the first drawing until the page's members have started. On a slow device it occupies the
+/// main thread for a second or two, in which their Workers can form the cluster.
+fn draw_after_members_start(page: Page, is_drawn: RwSignal<bool>) {
+    if !worker::has_early_workers() {
+        return;
+    }
+    is_drawn.set(false);
+    effect(move || {
+        if !is_drawn.get() && !page.hosting.has_unstarted_members() {
+            is_drawn.set(true);
+        }
+    });
+    spawn_local(async move {
+        time::sleep(MEMBERS_FIRST_MS).await;
+        is_drawn.set(true);
+    });
 }
 
 /// The sections, for one login.
