@@ -201,7 +201,7 @@ impl Recording<'_> {
         match (message.kind, round) {
             (Kind::Vote, Round::Trial) => {
                 let reason = self.silence_ms(message).map_or("has no leader".into(), |ms| {
-                    format!("heard no leader for {:.1} s", ms / 1000.0)
+                    format!("heard no leader for {:.1} seconds", ms / 1000.0)
                 });
                 format!("Member {from} {reason}, and asks as a **trial**: would you vote for me?")
             }

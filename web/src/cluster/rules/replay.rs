@@ -191,7 +191,7 @@ mod tests {
         assert_eq!(recorder.record_members(5001.0, &after), Some(News::Elected));
         let steps = recorder.election().unwrap().steps;
         let beginnings = [
-            ("Member 1 heard no leader for 1.2 s, and asks as a **trial**", Trial, 2, 3),
+            ("Member 1 heard no leader for 1.2 seconds, and asks as a **trial**", Trial, 2, 3),
             ("Member 2 would vote for member 1", Trial, 1, 3),
             ("Now for real: member 1 asks for votes to lead **term** 4", Real, 2, 3),
             ("Member 2 gives its only vote of this term to member 1.", Real, 1, 4),
