@@ -63,6 +63,9 @@ impl ErrorKind {
     /// The kind of an error's text, or of the reason of a halt.
     pub fn of(text: &str) -> Option<Self> {
         let text = text.strip_prefix("kvorum: ").unwrap_or(text);
+        // A member that refuses another one puts its own name before the reason.
+        let refusal = text.strip_prefix("member ").and_then(|it| it.split_once(" refuses it: "));
+        let text = refusal.map_or(text, |(_, reason)| reason);
         TEXTS.iter().find(|(_, pattern)| begins_like(text, pattern)).map(|(kind, _)| *kind)
     }
 }
@@ -86,5 +89,11 @@ mod tests {
         let removed = "kvorum: the member has been permanently removed from the cluster";
         assert_eq!(ErrorKind::of(removed), Some(ErrorKind::MemberRemoved));
         assert_eq!(ErrorKind::of(&format!("cannot open {removed:?}")), None);
+    }
+
+    #[test]
+    fn a_refusal_has_the_kind_of_its_reason() {
+        let refusal = "member 1 refuses it: the invitation was revoked, is used up or has expired";
+        assert_eq!(ErrorKind::of(refusal), Some(ErrorKind::InvitationExpired));
     }
 }

@@ -118,9 +118,7 @@ impl GuestState {
     }
 
     fn after_refusal(why: &str) -> Self {
-        // A member that refuses another one puts its own name before the reason.
-        let reason = why.split_once(" refuses it: ").map_or(why, |(_, reason)| reason);
-        match ErrorKind::of(reason) {
+        match ErrorKind::of(why) {
             Some(ErrorKind::MemberRemoved) => Self::Removed,
             Some(ErrorKind::ClusterReplaced) => Self::OtherCluster,
             Some(ErrorKind::InvitationExpired) => Self::InvitationEnded,
