@@ -1,4 +1,5 @@
-// The protocol of a client's one socket to a store: channel.js here, and in cloudflare/store.
+// The protocol of a client's one socket to a store. Its two ends are socket-transport.js and
+// cloudflare/store/multiplexer.js.
 //
 //   client                                        store
 //   { session: ID, pieces }                  ──►
@@ -18,6 +19,7 @@
 // from the previous socket. `receiptMs` is how far ahead `until` may be, and `user` is a hash of
 // the caller's identity (identity.js).
 
+/** The path of the socket. */
 export const CHANNEL = '/v3/kvorum/socket';
 /** The call that ends a presence at once. */
 export const LEAVE = '/v3/kvorum/leave';

@@ -3,7 +3,6 @@
 
 import { USER_OPTIONS, accessTo } from './access.js';
 import { taking } from './arguments.js';
-import { Channel } from './channel.js';
 import { loggedOut, sameUser } from './credentials.js';
 import { Code, EtcdError } from './error.js';
 import { Gateway } from './gateway.js';
@@ -11,6 +10,7 @@ import { loggedIn, renewing } from './login.js';
 import { checkOptions } from './options.js';
 import { routine } from './retries.js';
 import { Session } from './session.js';
+import { SocketTransport } from './socket-transport.js';
 import { REAL_TIME } from './time.js';
 
 /** @typedef {import('./transport.js').Transport} Transport */
@@ -140,7 +140,7 @@ export class Users {
       tokenSource && sameUser(tokenSource, token, signal, onOtherUser, () => this.#notify());
     const http = loggedIn(renewing(gateway, source), login);
     const settings = { isOn: wantsSocket, isInteractive, onOtherUser };
-    const way = maySocket ? new Channel(http, gateway, settings) : http;
+    const way = maySocket ? new SocketTransport(http, gateway, settings) : http;
     way.hold(this.#holds);
     return new Session(way, REAL_TIME, signal, isInteractive);
   }

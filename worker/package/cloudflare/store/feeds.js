@@ -1,4 +1,4 @@
-// Shares the member's watches among the sockets of channel.js. Many clients usually watch the same
+// Shares the member's watches among the sockets of multiplexer.js. Many clients usually watch the same
 // keys, so they share one watch, called a *feed*, and each event is encoded only once.
 //
 // A new watcher gets a feed of its own, so that the member checks its rights and sends its history.

@@ -1,10 +1,10 @@
-// Decides when the sockets of channel.js send their buffered output. A message costs far more than
+// Decides when the sockets of multiplexer.js send their buffered output. A message costs far more than
 // an event in it, so under load events are batched into fewer messages.
 
 import { sleep } from '../../client/pauses.js';
 import { REAL_TIME } from '../../client/time.js';
 
-/** @typedef {{ flush(): void }} Channel */
+/** @typedef {{ flush(): void }} Multiplexer */
 
 /** The rate of messages with events, for all sockets together, above which events are batched. */
 const MESSAGES_PER_MS = 5;
@@ -13,9 +13,9 @@ const PAUSE_MAX_MS = 50;
 export class Flushes {
   #loop;
   #resident;
-  /** @type {Set<Channel>} */
+  /** @type {Set<Multiplexer>} */
   #withAnswers = new Set();
-  /** @type {Set<Channel>} */
+  /** @type {Set<Multiplexer>} */
   #withEvents = new Set();
   #eventsDueAt = 0;
 
@@ -29,36 +29,36 @@ export class Flushes {
   }
 
   /**
-   * Flushes a channel after the requests that are already waiting have run.
+   * Flushes a multiplexer after the requests that are already waiting have run.
    *
-   * @param {Channel} channel
+   * @param {Multiplexer} multiplexer
    */
-  soon(channel) {
-    this.#plan(this.#withAnswers, channel);
+  soon(multiplexer) {
+    this.#plan(this.#withAnswers, multiplexer);
   }
 
   /**
-   * Flushes a channel with the next broadcast.
+   * Flushes a multiplexer with the next broadcast.
    *
-   * @param {Channel} channel
+   * @param {Multiplexer} multiplexer
    */
-  paced(channel) {
-    this.#plan(this.#withEvents, channel);
+  paced(multiplexer) {
+    this.#plan(this.#withEvents, multiplexer);
   }
 
-  /** @param {Set<Channel>} planned @param {Channel} channel */
-  #plan(planned, channel) {
+  /** @param {Set<Multiplexer>} planned @param {Multiplexer} multiplexer */
+  #plan(planned, multiplexer) {
     const isPlanned = planned.size > 0;
-    planned.add(channel);
+    planned.add(multiplexer);
     if (isPlanned) return;
     const isPaced = planned === this.#withEvents;
     const ms = isPaced ? Math.min(this.#eventsDueAt - Date.now(), PAUSE_MAX_MS) : 0;
     this.#resident.hold(async () => {
       await (ms > 0 ? sleep(ms, REAL_TIME) : this.#loop.nextStep());
-      const channels = [...planned];
+      const multiplexers = [...planned];
       planned.clear();
-      if (isPaced) this.#eventsDueAt = Date.now() + Math.floor(channels.length / MESSAGES_PER_MS);
-      for (const one of channels) one.flush();
+      if (isPaced) this.#eventsDueAt = Date.now() + Math.floor(multiplexers.length / MESSAGES_PER_MS);
+      for (const one of multiplexers) one.flush();
     });
   }
 }

@@ -1,5 +1,5 @@
 // A store's hibernatable WebSockets, in the protocol of etcd's gateway: one path for each socket,
-// and a request or an answer in each message. The path of channel.js carries all of a client's
+// and a request or an answer in each message. The path of multiplexer.js carries all of a client's
 // requests.
 //
 // The object loses its memory when it hibernates, so each socket's attachment records what the
@@ -32,9 +32,9 @@ import {
   tooLarge,
   waits,
 } from './calls.js';
-import { Channel } from './channel.js';
 import { Feeds } from './feeds.js';
 import { Flushes } from './flushes.js';
+import { Multiplexer } from './multiplexer.js';
 import { Observer } from './observer.js';
 import { Presence } from './presence.js';
 import { uploads } from './uploads.js';
@@ -190,11 +190,11 @@ export function isWaiting(socket) {
 export const isOwnSocket = (socket) => Boolean(socket.deserializeAttachment().caller.isOwn);
 
 /** @param {Task | undefined} task */
-const hasWatches = (task) => task instanceof Watches || task instanceof Channel;
+const hasWatches = (task) => task instanceof Watches || task instanceof Multiplexer;
 
 export class Sockets {
   /**
-   * The socket of each session of channel.js.
+   * The socket of each session of multiplexer.js.
    *
    * @type {Map<string | undefined, Connection>}
    */
@@ -398,7 +398,7 @@ export class Connection {
     this.caller = caller;
     this.path = path;
     if (path === WATCH) this.task = new Watches(this, state);
-    else if (path === CHANNEL) this.task = new Channel(this, state);
+    else if (path === CHANNEL) this.task = new Multiplexer(this, state);
     else if (path === OBSERVE) this.task = new Observer(this, state);
     else if (waits(path)) this.task = new Waiter(this, state);
     else if (path === PRESENT) this.task = new Presence(this, state);
@@ -536,7 +536,7 @@ export class Connection {
       if (this.waiting + text.length > MARKER_BYTES) this.running.sockets.reserve(text.length);
       for (const piece of this.takesPieces ? piecesOf(text) : [text]) this.#socket.send(piece);
       this.#attachment.unread += text.length;
-      // Skip the save for small messages of a channel, which saves its attachment with each
+      // Skip the save for small messages of a multiplexer, which saves its attachment with each
       // progress report anyway.
       if (this.#mark() || this.path !== CHANNEL || text.length > MARKER_BYTES)
         this.save(this.#attachment.state);
@@ -571,7 +571,7 @@ export class Connection {
   /** @param {string} text */
   async #serve(text) {
     const { running, caller, path, task } = this;
-    if (task instanceof Channel) return void (await task.say(text));
+    if (task instanceof Multiplexer) return void (await task.say(text));
     for (const request of values(text)) {
       if (this.isClosed) return;
       if (task) {

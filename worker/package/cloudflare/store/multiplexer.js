@@ -48,7 +48,7 @@ const DRAIN_POLL_MS = 20;
  * The extra time for a request whose deadline passed while it was arriving over a slow connection.
  */
 const GRACE_MS = 5000;
-/** After this many requests, the channel yields so that other clients get a turn. */
+/** After this many requests, the multiplexer yields so that other clients get a turn. */
 const TURN_REQUESTS = 50;
 const REPLACED = { code: Code.Unavailable, text: 'kvorum: this client has a newer socket' };
 
@@ -68,8 +68,8 @@ function requestsOf(text) {
   return list;
 }
 
-export class Channel {
-  /** The total size of the requests of this channel's watches. */
+export class Multiplexer {
+  /** The total size of the requests of this socket's watches. */
   bytes = 0;
   #connection;
   #running;
