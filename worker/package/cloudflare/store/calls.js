@@ -124,6 +124,14 @@ export function refusal(error) {
 }
 
 /**
+ * Runs `work`, and converts its result or its error into an answer.
+ *
+ * @param {() => Promise<object>} work
+ */
+export const answered = (work) =>
+  work().then((result) => ({ code: 0, text: JSON.stringify(result) }), refusal);
+
+/**
  * Returns the message in an answer, or throws its error.
  *
  * @param {Answer} answer
