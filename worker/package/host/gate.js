@@ -3,14 +3,23 @@
 import { REAL_TIME } from '../client/time.js';
 
 /**
- * What happens to a call that needs the cluster. While the gate is `holding`, a call waits as long as
- * for an answer. `patient` lets it wait longer, for work that will end by itself. `draining` fails
- * new calls, and `closed` also those that wait. `ended` is closed for good.
+ * The mode decides what happens to a call that needs the cluster:
  *
- * @typedef {{ mode: 'open' } | { mode: 'holding' | 'patient' | 'draining' | 'closed' | 'ended', error: Error }} Position
+ * - `open`: it passes.
+ * - `holding`: it waits until its timeout.
+ * - `suspended`: it waits, and its timeout begins anew when this mode ends. The guest is joining
+ *   again, which takes long, but ends by itself. `LONGEST_WAIT_MS` still applies.
+ * - `draining`: a new call fails, and those that already wait go on waiting.
+ * - `closed`: all calls fail, also those that wait. The gate can open again, for example when a
+ *   removed guest has joined again.
+ * - `ended`: all calls fail as with `closed`, but the gate ignores all later positions. A guest sets
+ *   it when it begins to close or to move to another tab. Its member still runs then, and a status
+ *   of that member must not open the gate again.
+ *
+ * @typedef {{ mode: 'open' } | { mode: 'holding' | 'suspended' | 'draining' | 'closed' | 'ended', error: Error }} Position
  */
 
-/** The time for which a member waits for an answer. It begins anew whenever data arrives. */
+/** A call's timeout, the same as that of a member for an answer. It restarts whenever data arrives. */
 const WAIT_MS = 7000;
 const LONGEST_WAIT_MS = 60_000;
 
@@ -24,7 +33,7 @@ export class Gate {
   /** @param {Position} position */
   set(position) {
     if (this.#position.mode === 'ended') return;
-    if (this.#position.mode === 'patient') this.recordProgress();
+    if (this.#position.mode === 'suspended') this.recordProgress();
     const hasChanged = position.mode !== this.#position.mode;
     this.#position = position;
     if (hasChanged) for (const recheck of this.#waiters) recheck();
@@ -67,7 +76,7 @@ export class Gate {
   /** @param {number} calledAt */
   #deadline(calledAt) {
     const from =
-      this.#position.mode === 'patient' ? Infinity : Math.max(calledAt, this.#progressAt);
+      this.#position.mode === 'suspended' ? Infinity : Math.max(calledAt, this.#progressAt);
     return Math.min(from + WAIT_MS, calledAt + LONGEST_WAIT_MS);
   }
 }

@@ -1,30 +1,43 @@
 // The transport to a member that has joined by an invitation. It gets an invitation when one is
 // needed. It deletes the copy of a member that the cluster has removed, and replaces that member.
 //
-//   starting ── connected, or has a copy ──► serving ── closed, refused, or left ──► ended
-//                                             │   ▲                                    ▲
-//                                     removed ▼   │ connected                          │
-//                    away ◄──── fails, ────► rejoining ── the cluster is another ──────┘
-//                            and a pause
-//
-// contact-state.js has the states of the member that serves.
+// A guest's state is its phase (guest-phase.js), with the status of its running member
+// (contact-state.js). Only `#enter` changes them, and it updates the gate and the streams of the
+// connection's state. `close` and `leave` can begin in any phase, and are not phases themselves:
+// the member goes on serving until they stop it.
 
 import { abortable } from '../client/abortable.js';
 import { CONTACT, OFFLINE } from '../client/copy.js';
-import { REMOVED_BY_FORK, isRemovalByFork, isKind, kindOfText } from '../client/error-kinds.js';
+import { isRemovalByFork, isKind } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { partsOfName } from '../client/member-names.js';
-import { shown } from '../client/options.js';
 import { withOutcome } from '../client/outcome.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME } from '../client/time.js';
+import { ContactStreams } from './contact-streams.js';
 import { Gate } from './gate.js';
 import { GuestDirectory, labelled } from './guest-directory.js';
-import { invited } from './host.js';
+import {
+  REMOVED,
+  TIMED_OUT,
+  UNINVITED,
+  awayError,
+  closedError,
+  endError,
+  isRefusal,
+  isRemoval,
+  isUninvited,
+  otherUserError,
+  refusalError,
+} from './guest-errors.js';
+import { FIRST_PAUSE_MS, LAST_PAUSE_MS, invitationOf } from './guest-invitation.js';
+import { contactOf, gatePositionOf, isInTouch, isTurnedAway } from './guest-phase.js';
 import { untilServed } from './joining.js';
 import { LEAVE } from './leave.js';
 import { errorOfEnded } from './starts.js';
 import { onWake } from './wake-events.js';
+
+export { paced } from './guest-invitation.js';
 
 /**
  * @typedef {import('../client/transport.js').Transport} Transport
@@ -34,12 +47,9 @@ import { onWake } from './wake-events.js';
  * @typedef {import('./guest-directory.js').Files & { hold(): () => void }} Platform
  * @typedef {(name: string, options: object, ready: (cluster: Cluster) => Promise<void>) => Promise<Cluster>} Start
  * @typedef {import('./contact.js').Status} Status
- * @typedef {{ name: 'serving', cluster: Cluster } | { name: 'starting' | 'rejoining' | 'away' | 'ended', error: EtcdError }} Phase
- *   `error` is what calls fail with in that phase
+ * @typedef {import('./guest-phase.js').Phase} Phase
  */
 
-/** The bounds of the back-off between attempts to rejoin after a removal. */
-const [FIRST_PAUSE_MS, LAST_PAUSE_MS] = [1000, 60_000];
 /**
  * How long `close` waits after the last change. A member saves its commit index only after two
  * quiet ticks, and when it starts offline it serves data only up to that index.
@@ -49,85 +59,9 @@ const SAVE_MS = 300;
  * How long a member whose request to leave has failed waits to learn that it was removed anyway.
  */
 const REMOVAL_MS = 100;
-const LINK = /[#&?]join=/;
-const UNINVITED = 'kvorum: this member needs an invitation';
-const REMOVED =
-  'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
-const REMOVED_WITH_COPY = `kvorum: the member has been permanently removed from the cluster. ${REMOVED_BY_FORK}. To join as a new member, delete the directory or choose another one`;
-const TIMED_OUT = 'etcdserver: request timed out';
-const closedError = () => new EtcdError(Code.Aborted, 'this client is closed');
-const otherUserError = () =>
-  new EtcdError(
-    Code.Unauthenticated,
-    'kvorum: the user has changed: the member was removed before it sent this write, and has joined again as somebody else',
-  );
-/** @param {string} why */
-const awayError = (why) =>
-  new EtcdError(Code.Unavailable, `${OFFLINE}: it was removed, and ${why}`);
 
-/** @param {unknown} error */
-const isRemoval = (error) => isKind(error, 'MemberRemoved');
-/** @param {unknown} error */
-const isUninvited = (error) => isKind(error, 'InvitationNeeded');
-/** @param {unknown} error */
-const isRefusal = (error) =>
-  isKind(error, 'JoinRefused', 'NameTaken', 'InvitationExpired', 'ClusterReplaced');
-/**
- * Whether the leader has answered the member's last probe.
- *
- * @param {Status} [status]
- */
-const isInTouch = (status) => status?.state === 'connected' || Boolean(status?.isLagging);
-/**
- * Whether the relay no longer admits the member, because it lacks an invitation.
- *
- * @param {Status} [status]
- */
-const isTurnedAway = (status) => status?.state === 'offline' && status.isUninvited;
 /** @param {Address} one @param {Address} other */
 const isSame = (one, other) => one.relay[0] === other.relay[0] && one.cluster === other.cluster;
-
-/**
- * Converts the reason why a member has ended into an error.
- *
- * @param {string} reason
- */
-function endError(reason) {
-  if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
-  return errorOfEnded(isRemovalByFork(reason) ? REMOVED_WITH_COPY : REMOVED);
-}
-
-/** @param {string} reason */
-function refusalError(reason) {
-  const kind = kindOfText(reason);
-  if (kind === 'MemberRemoved') return endError(reason);
-  const advice = kind === 'ClusterReplaced' ? '. In a page, deleteDirectory lets it join anew' : '';
-  return new EtcdError(Code.Aborted, `kvorum: this member is refused: ${reason}${advice}`);
-}
-
-/**
- * Wraps a client's function `join` with a back-off: after a failure, it returns the same result for
- * a growing time. The function may prompt the user, and a shared directory retries a failed start,
- * which would otherwise prompt again and again.
- *
- * @param {import('../index.js').OpenOptions['join']} join
- */
-export function paced(join, now = REAL_TIME.now) {
-  if (typeof join !== 'function') return join;
-  /** @type {Promise<string>} */
-  let answer;
-  let [pauseMs, pausedUntil] = [0, 0];
-  const fail = () => {
-    pauseMs = Math.min(4 * pauseMs || FIRST_PAUSE_MS, LAST_PAUSE_MS);
-    pausedUntil = now() + pauseMs;
-  };
-  return () => {
-    if (now() < pausedUntil) return answer;
-    answer = Promise.resolve().then(join);
-    answer.then((link) => (LINK.test(link) ? (pauseMs = 0) : fail()), fail);
-    return answer;
-  };
-}
 
 /** @implements {Transport} */
 export class Guest {
@@ -160,13 +94,8 @@ export class Guest {
   /** The user in the name of the last member, or an empty string if that name has none. */
   #user = '';
   #gate = new Gate();
-  /**
-   * The listeners of the `CONTACT` streams.
-   *
-   * @type {Set<(contact: import('../client/copy.js').Contact | undefined) => void>}
-   */
-  #listeners = new Set();
-  #lastEmitted = '';
+  #contacts = new ContactStreams();
+  /** Aborts when `close` begins. */
   #closed = new AbortController();
   /**
    * Background work that `close` must wait for, such as handling the end of a member.
@@ -174,14 +103,25 @@ export class Guest {
    * @type {Promise<unknown> | undefined}
    */
   #aftermath;
-  /** @type {Promise<object> | undefined} */
+  /**
+   * The call of `leave` that is running or has succeeded. Further calls share it.
+   *
+   * @type {Promise<object> | undefined}
+   */
   #leaving;
-  /** Whether a request to leave was sent. It may take effect although its call has failed. */
+  /**
+   * Whether a request to leave was ever sent. This outlasts `#leaving`, because the request may take
+   * effect although its call has failed.
+   */
   #hasAskedToLeave = false;
   /** When the member's data may last have changed. */
   #changedAt = -Infinity;
   #holds = 0;
-  /** @type {(() => void) | undefined} */
+  /**
+   * Lets the process end. Set while `#holds` is positive.
+   *
+   * @type {(() => void) | undefined}
+   */
   #release;
 
   /**
@@ -228,7 +168,8 @@ export class Guest {
   /** @type {Transport['stream']} */
   stream(path, request, listener, token) {
     const phase = this.#phase;
-    if (path === CONTACT && !this.#closed.signal.aborted) return this.#streamContact(listener);
+    if (path === CONTACT && !this.#closed.signal.aborted)
+      return this.#contacts.open(listener, this.#contact());
     if (phase.name === 'serving') return phase.cluster.stream(path, request, listener, token);
     listener.lost(phase.error);
     const ended = { say() {}, pause() {}, end() {} };
@@ -252,8 +193,7 @@ export class Guest {
 
   async close() {
     this.#closed.abort();
-    for (const emit of this.#listeners) emit(undefined);
-    this.#listeners.clear();
+    this.#contacts.close();
     this.releaseCalls();
     this.hold(1);
     await this.#aftermath;
@@ -308,61 +248,16 @@ export class Guest {
     signal?.throwIfAborted();
   }
 
-  /** @param {import('../client/transport.js').StreamListener} listener */
-  #streamContact({ hear, lost }) {
-    const emit = (/** @type {import('../client/copy.js').Contact | undefined} */ contact) =>
-      contact ? hear(contact) : lost(closedError());
-    this.#listeners.add(emit);
-    emit(this.#contact());
-    return { end: () => this.#listeners.delete(emit) };
-  }
-
   #contact() {
-    return { ...this.#connection(), user: this.#user };
-  }
-
-  /** @returns {import('../client/copy.js').Contact} */
-  #connection() {
-    const phase = this.#phase;
-    const { state = 'connecting', progress, isInDoubt, isLagging } = this.#status ?? {};
-    if (phase.name === 'serving' && isTurnedAway(this.#status))
-      return { state: 'removed', end: { code: Code.Aborted, message: UNINVITED } };
-    if (phase.name === 'serving') return { state, progress, isInDoubt, isLagging };
-    if (phase.name !== 'ended') {
-      const isBack = state === 'catching-up' || state === 'connected';
-      return isBack ? { state: 'catching-up', progress } : { state: 'removed' };
-    }
-    const end = { code: phase.error.code, message: phase.error.message };
-    if (isKind(phase.error, 'ClusterReplaced')) return { state: 'replaced', end };
-    if (isRemoval(phase.error)) return { state: 'removed', end };
-    // Where tabs share the directory, a member that has crashed starts again.
-    return this.onended && !isRefusal(phase.error)
-      ? { state: 'connecting' }
-      : { state: 'offline', end };
-  }
-
-  /** @returns {import('./gate.js').Position} */
-  #position() {
-    const phase = this.#phase;
-    if (phase.name !== 'serving') {
-      const mode = phase.name === 'rejoining' ? 'patient' : 'closed';
-      return { mode, error: withOutcome(phase.error, true) };
-    }
-    const { state, cause } = this.#status ?? {};
-    if (!cause) return { mode: 'open' };
-    const mode = state === 'offline' && this.#options.offline ? 'draining' : 'holding';
-    return { mode, error: new EtcdError(Code.Unavailable, cause) };
+    return { ...contactOf(this.#phase, this.#status, Boolean(this.onended)), user: this.#user };
   }
 
   /** @param {Phase} phase @param {Status | undefined} status */
   #enter(phase, status) {
     this.#phase = phase;
     this.#status = status;
-    this.#gate.set(this.#position());
-    const contact = this.#contact();
-    if (this.#lastEmitted === JSON.stringify(contact)) return;
-    this.#lastEmitted = JSON.stringify(contact);
-    for (const emit of this.#listeners) emit(contact);
+    this.#gate.set(gatePositionOf(phase, status, this.#options.offline));
+    this.#contacts.update(this.#contact());
   }
 
   /** @param {JoinOptions} joining */
@@ -410,20 +305,9 @@ export class Guest {
     return this.#hasJoinFunction || this.#directory?.isFresh((await this.#invitation()).invitation);
   }
 
-  /** @param {AbortSignal} [signal] @returns {Promise<Address & { invitation: string }>} */
-  async #invitation(signal) {
-    const { join } = this.#options;
-    if (typeof join !== 'function') return addressOf(`${join}`);
-    const link = await abortable(Promise.resolve().then(join), signal).catch((cause) => {
-      signal?.throwIfAborted();
-      const text = `kvorum: this member needs an invitation, and the function join has failed: ${cause?.message ?? cause}`;
-      throw new EtcdError(Code.Unavailable, text, { cause });
-    });
-    if (!LINK.test(link))
-      throw new TypeError(
-        `the function join has returned no invitation link, but ${shown(link).slice(0, 100)}`,
-      );
-    return addressOf(link);
+  /** @param {AbortSignal} [signal] */
+  #invitation(signal) {
+    return invitationOf(this.#options.join, signal);
   }
 
   /**
@@ -603,11 +487,4 @@ export class Guest {
     await this.#directory?.clear();
     return {};
   }
-}
-
-/** @param {string} link @returns {Address & { invitation: string }} */
-function addressOf(link) {
-  const address = /** @type {any} */ (invited(link));
-  const user = new URLSearchParams(new URL(link).hash.slice(1)).get('user');
-  return user ? { ...address, user } : address;
 }

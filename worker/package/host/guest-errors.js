@@ -1,0 +1,47 @@
+// The errors of a guest, and the groups of error kinds by which it decides whether to join again.
+
+import { OFFLINE } from '../client/copy.js';
+import { REMOVED_BY_FORK, isKind, isRemovalByFork, kindOfText } from '../client/error-kinds.js';
+import { Code, EtcdError } from '../client/error.js';
+import { errorOfEnded } from './starts.js';
+
+export const UNINVITED = 'kvorum: this member needs an invitation';
+export const REMOVED =
+  'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
+const REMOVED_WITH_COPY = `kvorum: the member has been permanently removed from the cluster. ${REMOVED_BY_FORK}. To join as a new member, delete the directory or choose another one`;
+export const TIMED_OUT = 'etcdserver: request timed out';
+export const closedError = () => new EtcdError(Code.Aborted, 'this client is closed');
+export const otherUserError = () =>
+  new EtcdError(
+    Code.Unauthenticated,
+    'kvorum: the user has changed: the member was removed before it sent this write, and has joined again as somebody else',
+  );
+/** @param {string} why */
+export const awayError = (why) =>
+  new EtcdError(Code.Unavailable, `${OFFLINE}: it was removed, and ${why}`);
+
+/** @param {unknown} error */
+export const isRemoval = (error) => isKind(error, 'MemberRemoved');
+/** @param {unknown} error */
+export const isUninvited = (error) => isKind(error, 'InvitationNeeded');
+/** @param {unknown} error */
+export const isRefusal = (error) =>
+  isKind(error, 'JoinRefused', 'NameTaken', 'InvitationExpired', 'ClusterReplaced');
+
+/**
+ * Converts the reason why a member has ended into an error.
+ *
+ * @param {string} reason
+ */
+export function endError(reason) {
+  if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
+  return errorOfEnded(isRemovalByFork(reason) ? REMOVED_WITH_COPY : REMOVED);
+}
+
+/** @param {string} reason */
+export function refusalError(reason) {
+  const kind = kindOfText(reason);
+  if (kind === 'MemberRemoved') return endError(reason);
+  const advice = kind === 'ClusterReplaced' ? '. In a page, deleteDirectory lets it join anew' : '';
+  return new EtcdError(Code.Aborted, `kvorum: this member is refused: ${reason}${advice}`);
+}
