@@ -16,14 +16,12 @@ import {
   WATCHED_BYTES,
 } from '../generated/constants.js';
 import { instantiate } from '../generated/kvorum_sidecar.js';
-import { whenClosed } from './closing-clients.js';
 import { historyOf } from './history.js';
 import { DIRECTORY, MEMBER_OPTIONS, WASM } from './open-options.js';
 import { NAME, opener } from './open.js';
-import { MEMBER, ONE_MEMBER, recoverReplacement, replace } from './replace.js';
-import { notNew } from './restore.js';
+import { MEMBER } from './replace.js';
+import { restoreDirectory } from './restore-directory.js';
 import { snapshot } from './snapshot.js';
-import { RESTORING, isMark } from './unused-directory.js';
 
 /**
  * @typedef {object} Platform see also host/open.js
@@ -131,7 +129,8 @@ export const storeRestorer = (platform) =>
       const { dir, backup } = options;
       checkDir('restoreStore', dir);
       checkBackup(backup);
-      await restore(platform, options).catch((error) => {
+      const member = { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] };
+      await restoreDirectory(platform, member, options).catch((error) => {
         // Cancel the stream: the store that produces a backup cannot compact its history until the
         // backup has been read or canceled.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});
@@ -143,72 +142,6 @@ export const storeRestorer = (platform) =>
         );
       });
     },
-  );
-
-/**
- * Restores a backup into a directory. Marker files make this safe against a crash at any step:
- *
- * 1. Create a marker `restoring-UUID`. While it exists, the directory cannot be opened as an empty
- *    store.
- * 2. Check that the marker is still there, since another restore or a deletion may have come first.
- *    Then restore the member's files.
- * 3. Create the marker `ONE_MEMBER`, which makes the directory a store, and remove all `restoring-`
- *    markers.
- *
- * A directory with a `restoring-` marker and without `ONE_MEMBER` is an unfinished restore, which
- * may be repeated. If only step 3 was missing, the repetition completes it, and throws to report
- * that the data is that of the earlier restore. replace.js handles a directory that already has a
- * store.
- *
- * @param {Platform} platform
- * @param {import('../index.js').RestoreStoreOptions} options
- */
-async function restore(platform, { dir, backup, replace: mayReplace, wasm, sidecarWasm, thread }) {
-  const mark = `${RESTORING}-${crypto.randomUUID()}`;
-  const { whileSettingUp = (_, work) => work() } = platform;
-  let replaces = false;
-  await whenClosed(dir);
-  await whileSettingUp(dir, async () => {
-    const names = (await recoverReplacement(platform, dir)).filter((name) => name !== 'lost+found');
-    replaces = Boolean(mayReplace) && names.includes(ONE_MEMBER);
-    if (replaces) return;
-    const isUnfinished = names.some(isMark) && !names.includes(ONE_MEMBER);
-    if (names.length > 0 && !isUnfinished) throw mayReplace ? noStore(dir) : notNew(dir);
-    await platform.mark(dir, mark);
-  });
-  const order = {
-    dir: `${dir}/${MEMBER}`,
-    options: { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] },
-    module: await platform.module(wasm),
-    sidecar: await platform.sidecarModule(sidecarWasm),
-  };
-  const file = (await platform.download?.(backup)) ?? backup;
-  if (replaces)
-    return replace(platform, dir, (staged) =>
-      platform.restore({ ...order, dir: staged }, file, thread),
-    );
-  return whileSettingUp(dir, async () => {
-    const marks = (await platform.names(dir)).filter(isMark);
-    if (!marks.includes(mark)) throw new Error('the directory was restored or deleted meanwhile');
-    const failure = await platform.restore(order, file, thread).catch((error) => {
-      if (error?.code !== Code.AlreadyExists) throw error;
-      return new EtcdError(
-        error.code,
-        `kvorum: an earlier restore into ${dir} is complete: open it`,
-      );
-    });
-    await platform.mark(dir, ONE_MEMBER);
-    for (const name of marks) await platform.remove(dir, name);
-    if (failure) throw failure;
-  });
-}
-
-/** @param {string} dir */
-const noStore = (dir) =>
-  new EtcdError(
-    Code.AlreadyExists,
-    `kvorum: ${dir} holds something other than a store, which is not replaced: restore into a new directory`,
-    { kind: 'DirectoryNotEmpty' },
   );
 
 /** @param {string} method @param {unknown} dir */
