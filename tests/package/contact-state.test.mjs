@@ -18,9 +18,9 @@ const reportWith = (leader, others = []) => ({
 
 function connected() {
   const contact = new ContactState();
-  contact.noteOpen();
-  contact.noteReport(reportWith('a'));
-  while (contact.probe) contact.noteAnswer(contact.probe, true);
+  contact.onOpen();
+  contact.onReport(reportWith('a'));
+  while (contact.probe) contact.onAnswer(contact.probe, true);
   assert.equal(contact.state, 'connected');
   return contact;
 }
@@ -43,7 +43,7 @@ test('a guest that keeps up with much data stays connected', () => {
     run(contact, 3, DATA_BYTES);
     assert.equal(contact.state, 'connected');
     assert.ok(contact.probe);
-    contact.noteAnswer(contact.probe, true);
+    contact.onAnswer(contact.probe, true);
   }
 });
 
@@ -51,18 +51,18 @@ test('a guest behind a backlog is connected only after a prompt answer', () => {
   const contact = connected();
   run(contact, 4, DATA_BYTES);
   assert.equal(contact.state, 'catching-up');
-  contact.noteAnswer(contact.probe, true);
+  contact.onAnswer(contact.probe, true);
   assert.equal(contact.state, 'lagging');
-  contact.noteAnswer(contact.probe, true);
+  contact.onAnswer(contact.probe, true);
   assert.equal(contact.state, 'connected');
 });
 
 test('a guest with a steady lag takes calls, until a probe fails or it wakes', () => {
-  for (const doubt of [(it) => it.noteAnswer(it.probe, false), (it) => it.wake()]) {
+  for (const doubt of [(it) => it.onAnswer(it.probe, false), (it) => it.wake()]) {
     const contact = connected();
     run(contact, 5, DATA_BYTES);
     for (let count = 0; count < 3; count += 1) {
-      contact.noteAnswer(contact.probe, true);
+      contact.onAnswer(contact.probe, true);
       run(contact, 5, DATA_BYTES);
       assert.deepEqual([contact.state, contact.takesCalls], ['lagging', true]);
     }
@@ -82,25 +82,25 @@ test('a late answer counts on a line that is only slow', () => {
   const contact = connected();
   contact.wake();
   run(contact, 5, HEARTBEAT_BYTES);
-  contact.noteAnswer(contact.probe, true);
+  contact.onAnswer(contact.probe, true);
   assert.equal(contact.state, 'connected');
 });
 
 test('a socket without a leader is replaced after growing delays', () => {
   const contact = connected();
-  contact.noteReport(reportWith(null));
+  contact.onReport(reportWith(null));
   assert.deepEqual(run(contact, 200, HEARTBEAT_BYTES), [15, 45, 105, 165]);
-  contact.noteReport(reportWith('a'));
-  contact.noteReport(reportWith(null));
+  contact.onReport(reportWith('a'));
+  contact.onReport(reportWith(null));
   assert.deepEqual(run(contact, 20, 0), [15]);
-  contact.noteClose(1006);
+  contact.onClose(1006);
   assert.deepEqual(run(contact, 200, 0), []);
 });
 
 test('a leader without a quorum keeps its guest only while it sends data', () => {
   const contact = connected();
-  contact.noteReport(reportWith('a', ['b', 'c']));
-  contact.noteAnswer(contact.probe, false);
+  contact.onReport(reportWith('a', ['b', 'c']));
+  contact.onAnswer(contact.probe, false);
   assert.deepEqual(run(contact, 100, DATA_BYTES), []);
   assert.deepEqual(run(contact, 20, HEARTBEAT_BYTES), [15]);
 });

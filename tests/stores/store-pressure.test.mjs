@@ -48,7 +48,7 @@ test('the work of ownStore counts as long, but never waits for an alarm', async 
     { review: (isLong) => (seen.isLong = isLong), paused: () => (seen.pauses += 1) },
   );
   for (let call = 0; call < 300; call += 1) {
-    steps.noteOwnCall();
+    steps.onOwnCall();
     // A sync needs no timer, which the caller may be holding back.
     await new Promise((resolve) => steps.clock.soon(resolve, 'sync'));
     steps.run(() => (seen.steps += 1));

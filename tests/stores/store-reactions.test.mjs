@@ -155,7 +155,7 @@ scene('live() reads again after a revision that is too large for its watch', asy
     watch() {
       throw new EtcdError(Code.InvalidArgument, reason);
     },
-    calls: { namespace: '', session: { way: { capabilities: {} } } },
+    calls: { namespace: '', session: { transport: { capabilities: {} } } },
     closedBy: [closed.signal],
     time: REAL_TIME,
   };

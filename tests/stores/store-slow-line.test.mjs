@@ -106,7 +106,7 @@ test('a sender that trickles keeps no memory from others', (t) => {
     send(name, pieces(4_000_000).slice(0, -1));
     t.mock.timers.tick(1000);
   }
-  uploads.noteWhole('c');
+  uploads.onWholeMessage('c');
   assert.equal(kept(), 'bde');
   t.mock.timers.tick(30_000);
   send('f', pieces(50_000).slice(0, 1));

@@ -72,16 +72,16 @@ export function driver(etcd, options = {}) {
    * @param {import('../index.js').Client} store
    * @param {Watch} first
    * @param {AbortSignal} signal
-   * @param {Parameters<Driver['watch']>[0]} hear
+   * @param {Parameters<Driver['watch']>[0]} listener
    */
-  async function follow(store, first, signal, hear) {
+  async function follow(store, first, signal, listener) {
     for (let watch = first; ; watch = store.watch('', { prefix: true, signal })) {
       try {
         for await (const { type, key } of watch) {
           if (!isNameable(key)) continue;
           // A listener that throws must not end the watch.
           queueMicrotask(() =>
-            hear(type === 'put' ? 'update' : 'remove', key.replaceAll('/', ':')),
+            listener(type === 'put' ? 'update' : 'remove', key.replaceAll('/', ':')),
           );
         }
         return;
@@ -124,7 +124,7 @@ export function driver(etcd, options = {}) {
     async clear(base = '') {
       await keys.deleteAll(toEtcd(base));
     },
-    async watch(hear) {
+    async watch(listener) {
       const over = new AbortController();
       const started = keys.all().map((store) => {
         // Node warns of many listeners on one signal.
@@ -136,7 +136,7 @@ export function driver(etcd, options = {}) {
         throw error;
       });
       watches.add(over);
-      for (const { store, signal, watch } of started) follow(store, watch, signal, hear);
+      for (const { store, signal, watch } of started) follow(store, watch, signal, listener);
       return () => {
         watches.delete(over);
         over.abort();

@@ -17,7 +17,7 @@ import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
 import { StandbyThread, Thread } from './threads.js';
 
 const TICK_MS = 1000;
-const PATIENCE_MS = SILENT_TICKS * TICK_MS;
+const TIMEOUT_MS = SILENT_TICKS * TICK_MS;
 const RETRY_MS = 50;
 const MARKER = 'marker-';
 
@@ -128,7 +128,7 @@ export async function share(
   return Object.assign(shared, { presences });
 }
 
-/** A restore needs random access. The browser may keep a Blob in memory. @param {any} backup */
+/** Reads a backup into a Blob, because a restore needs random access. The browser may keep it in memory. @param {any} backup */
 export const download = async (backup) =>
   backup instanceof Blob ? backup : new Response(backup).blob();
 
@@ -249,7 +249,7 @@ export const whileSettingUp = (dir, work) => whileLocked(dir, `setup-${nameOf(di
 /** @template T @param {string} dir @param {string} lock @param {() => Promise<T>} work */
 async function whileLocked(dir, lock, work) {
   const release = await acquire(navigator.locks, lock, {
-    signal: AbortSignal.timeout(PATIENCE_MS),
+    signal: AbortSignal.timeout(TIMEOUT_MS),
   });
   if (!release) throw frozenError(dir, true);
   return work().finally(release);
@@ -260,7 +260,7 @@ export const removeIn = async (dir, name) => remove(dir, await directoryOf(dir, 
 
 /** @param {string} dir @param {FileSystemDirectoryHandle} parent @param {string} name */
 async function remove(dir, parent, name) {
-  const until = REAL_TIME.now() + PATIENCE_MS;
+  const until = REAL_TIME.now() + TIMEOUT_MS;
   while (REAL_TIME.now() < until) {
     try {
       return await parent.removeEntry(name, { recursive: true }).catch(ignoreMissing);

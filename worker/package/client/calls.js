@@ -27,13 +27,14 @@ export class Calls {
   #state;
 
   /**
-   * @param {import('./transport.js').Transport | Users} way
+   * @param {import('./transport.js').Transport | Users} transport
    * @param {import('./time.js').Time} time
    */
-  static on(way, time) {
-    if (way instanceof Users) return new Calls(way, '');
-    const { guest } = way.capabilities;
-    return new Calls({ session: new Session(way, time, undefined, guest?.isInteractive) }, '');
+  static on(transport, time) {
+    if (transport instanceof Users) return new Calls(transport, '');
+    const { guest } = transport.capabilities;
+    const session = new Session(transport, time, undefined, guest?.isInteractive);
+    return new Calls({ session }, '');
   }
 
   /**
@@ -47,8 +48,8 @@ export class Calls {
     this.namespace = namespace;
     /** The client's users, if `setUser` can change them. */
     this.users = owner instanceof Users ? owner : undefined;
-    /** The transport for streams. */
-    this.way = this.users ?? owner.session.way;
+    /** The transport for streams. client.js and watch.js use it by this name. */
+    this.way = this.users ?? owner.session.transport;
   }
 
   get session() {

@@ -305,9 +305,9 @@ export class Live {
       this.#options,
       (isUp) => signal.aborted || this.#report(isUp),
     );
-    if (this.#session.way.capabilities.guest) {
+    if (this.#session.transport.capabilities.guest) {
       this.#contact = { state: 'connecting' };
-      watchContact(this.#session.way, time, signal, (contact) => {
+      watchContact(this.#session.transport, time, signal, (contact) => {
         this.#contact = contact;
         if (!signal.aborted) this.#report(this.#isWatching);
       });
@@ -394,12 +394,12 @@ export class Live {
 
   /** @param {AbortSignal} signal */
   async #read(signal) {
-    const { way } = this.#session;
-    if (way.url === undefined) return this.#source.read(signal, this.#capacity);
+    const { transport } = this.#session;
+    if (transport.url === undefined) return this.#source.read(signal, this.#capacity);
     const late = new AbortController();
     const check = () => {
       // A store's socket has its own timeout, which sees whether an answer is making progress.
-      if (way.capabilities.order === 'serial')
+      if (transport.capabilities.order === 'serial')
         return void (timer = REAL_TIME.setTimeout(check, this.#readMs));
       const text = `kvorum: a read has had no answer for ${this.#readMs / 1000} s`;
       this.#readMs *= 2;

@@ -155,8 +155,8 @@ class Keeper {
   }
 
   async #keep() {
-    const { way } = this.#parts;
-    way.hold(1);
+    const { way: transport } = this.#parts;
+    transport.hold(1);
     while (!this.signal.aborted) {
       let failure;
       try {
@@ -170,7 +170,7 @@ class Keeper {
       }
       await this.#pause(failure);
     }
-    way.hold(-1);
+    transport.hold(-1);
     await this.#deleting?.catch(() => {});
     this.#unlockLast?.();
   }
@@ -209,7 +209,7 @@ class Keeper {
 
   /** Keeps the key by a lease. Resolves when the lease is lost. */
   async #byLease() {
-    const { etcd, time, way } = this.#parts;
+    const { etcd, time, way: transport } = this.#parts;
     const lease = await etcd.lease(this.#ttl, { signal: this.signal });
     this.#lease = lease;
     const signal = anySignal([this.signal, lease.signal]);
@@ -226,7 +226,7 @@ class Keeper {
       lease.revoke().catch(() => {});
     };
     page?.addEventListener('pagehide', hide, { signal });
-    const unlock = await way.capabilities.lockPresence?.(lease.id);
+    const unlock = await transport.capabilities.lockPresence?.(lease.id);
     try {
       for (;;) {
         const put = () => this.#put(lease.id, signal);

@@ -104,20 +104,20 @@ export class Session {
   #author;
 
   /**
-   * @param {import('./transport.js').Transport} way
+   * @param {import('./transport.js').Transport} transport
    * @param {import('./time.js').Time} time
    * @param {AbortSignal} [ended] is aborted when the client switches to another user
    */
-  constructor(way, time, ended, isInteractive = false) {
-    this.way = way;
+  constructor(transport, time, ended, isInteractive = false) {
+    this.transport = transport;
     this.#time = time;
     this.ended = ended;
     this.isInteractive = isInteractive;
-    const { guest } = way.capabilities;
-    this.#reach = isInteractive ? new (guest ? GuestReach : Reach)(way, time) : undefined;
+    const { guest } = transport.capabilities;
+    this.#reach = isInteractive ? new (guest ? GuestReach : Reach)(transport, time) : undefined;
     this.#backlog =
-      way.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
-    if (guest) watchContact(way, time, undefined, (_, { user }) => this.#recordAuthor(user));
+      transport.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
+    if (guest) watchContact(transport, time, undefined, (_, { user }) => this.#recordAuthor(user));
   }
 
   /**
@@ -210,7 +210,7 @@ export class Session {
     const { signal } = call;
     signal?.throwIfAborted();
     this.#backlog?.checkCapacity();
-    const { guest, order } = this.way.capabilities;
+    const { guest, order } = this.transport.capabilities;
     // A guest's leader may reorder writes that are in flight together. So the writes that queue up
     // during an outage are sent one at a time. Writes made after the outage may overtake this
     // backlog, unless they conflict with it.
@@ -295,12 +295,12 @@ export class Session {
 
   /** @param {any} error the error of a write's last request; its earlier requests changed no key */
   #failure(error) {
-    const { compactsItself, isStore } = this.way.capabilities;
+    const { compactsItself, isStore } = this.transport.capabilities;
     if (compactsItself === false && isKind(error, 'NoSpace'))
       return withOutcome(new EtcdError(error.code, `${error.message}: ${FREE_SPACE}`), true);
     // etcd applies the write that exceeds its quota before it reports `NoSpace`. So that error
     // proves nothing if the server may be etcd.
-    const mayBeEtcd = this.way.url !== undefined && !isStore;
+    const mayBeEtcd = this.transport.url !== undefined && !isStore;
     const notApplied = hadNoEffect(error) && !(mayBeEtcd && isKind(error, 'NoSpace'));
     if (this.endError?.code !== Code.Unauthenticated || error?.code !== Code.Canceled)
       return withOutcome(error, notApplied);
@@ -341,7 +341,7 @@ export class Session {
    */
   #sendStep(call, write) {
     const { path, request } = call;
-    if (!this.way.capabilities.guest || new Footprint(path, request, true).isWrite)
+    if (!this.transport.capabilities.guest || new Footprint(path, request, true).isWrite)
       return this.#sendRequest(call, write);
     return this.#sendRequest({ ...call, isRead: path === '/v3/kv/txn' }, write).catch((error) => {
       throw withOutcome(error, true);
@@ -355,7 +355,7 @@ export class Session {
    * @param {Write} write
    */
   #laneOf({ call, footprint, kind }) {
-    const { order, isStore, putLane } = this.way.capabilities;
+    const { order, isStore, putLane } = this.transport.capabilities;
     if (order === 'serial') return SOCKET;
     if (order === 'lanes') return 'store';
     // Increments give the same sum in any order.
@@ -373,7 +373,7 @@ export class Session {
    */
   async #sendRequest(call, write) {
     const time = this.#time;
-    const { way } = this;
+    const { transport } = this;
     const { method, signal } = call;
     let deadline = time.now() + RETRY_TIMEOUT_MS;
     for (let pause; ;) {
@@ -382,12 +382,13 @@ export class Session {
       signal?.throwIfAborted();
       if (this.endError) throw withOutcome(this.endError, true);
       const { path = '', message } = method
-        ? encode(method, call.request, way.capabilities.takesProtobuf)
+        ? encode(method, call.request, transport.capabilities.takesProtobuf)
         : { path: call.path, message: call.request };
       try {
         if (write && this.#reach?.isInDoubt) await this.#reach.check(signal);
         const answer = await this.#attempt(path, message, signal, write);
-        if (method === 'get' && way.capabilities.isStore) this.clusterId = clusterIdOf(answer);
+        if (method === 'get' && transport.capabilities.isStore)
+          this.clusterId = clusterIdOf(answer);
         if (write) this.#reach?.recordWrite();
         if (write) this.writeAnswers += 1;
         return answer;
@@ -442,7 +443,7 @@ export class Session {
    */
   #attempt(path, message, signal, write) {
     /** @param {AbortSignal} [ended] */
-    const send = (ended) => this.way.call(path, message, ended, undefined, write);
+    const send = (ended) => this.transport.call(path, message, ended, undefined, write);
     if (!write || !this.#backlog || write.lane === SOCKET) return send(signal);
     write.cancel ??= new AbortController();
     return withSignals([signal, write.cancel.signal], send);

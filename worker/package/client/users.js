@@ -62,11 +62,11 @@ export class Users {
   }
 
   get url() {
-    return this.session.way.url;
+    return this.session.transport.url;
   }
 
   get capabilities() {
-    return this.session.way.capabilities;
+    return this.session.transport.capabilities;
   }
 
   /** @param {import('../index.js').User | null} user */
@@ -94,17 +94,17 @@ export class Users {
 
   /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }) {
-    const { way, endError } = this.session;
+    const { transport, endError } = this.session;
     if (endError) {
       lost(endError);
       return { end() {} };
     }
     const forget = this.onChange(() => {
-      if (way === this.session.way) return;
+      if (transport === this.session.transport) return;
       end();
       lost(routine(new EtcdError(Code.Unavailable, changed('').message)));
     });
-    const stream = way.stream(path, request, { hear, lost });
+    const stream = transport.stream(path, request, { hear, lost });
     const end = () => forget() && stream.end();
     return { end };
   }
@@ -112,12 +112,12 @@ export class Users {
   /** @param {number} more */
   hold(more) {
     this.#holds += more;
-    this.session.way.hold(more);
+    this.session.transport.hold(more);
   }
 
   close() {
     this.#isClosed = true;
-    return this.session.way.close();
+    return this.session.transport.close();
   }
 
   /**
@@ -140,9 +140,9 @@ export class Users {
       tokenSource && sameUser(tokenSource, token, signal, onOtherUser, () => this.#notify());
     const http = loggedIn(renewing(gateway, source), login);
     const settings = { isOn: wantsSocket, isInteractive, onOtherUser };
-    const way = maySocket ? new SocketTransport(http, gateway, settings) : http;
-    way.hold(this.#holds);
-    return new Session(way, REAL_TIME, signal, isInteractive);
+    const transport = maySocket ? new SocketTransport(http, gateway, settings) : http;
+    transport.hold(this.#holds);
+    return new Session(transport, REAL_TIME, signal, isInteractive);
   }
 
   /** @param {EtcdError} reason @param {string} [token] */
@@ -155,7 +155,7 @@ export class Users {
     this.#notify();
     last.end(reason);
     over.abort(reason);
-    last.way.close();
+    last.transport.close();
   }
 
   #notify() {

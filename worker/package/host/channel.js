@@ -56,7 +56,7 @@ class Port {
     this.#clock.soon(() => this.#deliver());
   }
 
-  // There is no event `close`: a host that ends tells its peers by a message.
+  // There is no event `close`: a host that ends notifies its peers by a message.
   addEventListener() {}
 
   /** @param {unknown} data */

@@ -47,7 +47,7 @@ const LATE_TICKS = 3;
 /** A late answer behind so many bytes is outdated: more data may have queued up meanwhile. */
 const BACKLOG_BYTES = 32 * 1024;
 /** A socket is replaced after so many ticks without a leader. The number doubles within these bounds. */
-const [FIRST_PATIENCE_TICKS, LAST_PATIENCE_TICKS] = [15, 60];
+const [FIRST_TIMEOUT_TICKS, LAST_TIMEOUT_TICKS] = [15, 60];
 /** A start fails after so many ticks without a socket, … */
 const NO_SOCKET_TICKS = 8;
 /** … or without a frame. Those who join together have to wait for each other. */
@@ -70,7 +70,7 @@ export class ContactState {
   #hasBeenConnected = false;
   /** The ticks in a row for which each condition has held. */
   #ticks = { unreached: 0, noSocket: 0, silent: 0, behind: 0, leaderless: 0 };
-  #patienceTicks = FIRST_PATIENCE_TICKS;
+  #timeoutTicks = FIRST_TIMEOUT_TICKS;
 
   get wasUpToDate() {
     return this.takesCalls || this.state === 'checking';
@@ -93,25 +93,25 @@ export class ContactState {
   }
 
   /** @param {Report} report */
-  noteReport(report) {
+  onReport(report) {
     this.report = report;
     if (!report.download) this.#ticks.behind = 0;
     this.#update();
   }
 
-  noteOpen() {
+  onOpen() {
     this.socket = { ...this.socket, isOpen: true };
     this.#update();
   }
 
   /** @param {number} closeCode */
-  noteClose(closeCode) {
+  onClose(closeCode) {
     this.socket = { isOpen: false, closeCode };
     this.#update();
   }
 
   /** @param {number} probe @param {boolean} hasSucceeded */
-  noteAnswer(probe, hasSucceeded) {
+  onAnswer(probe, hasSucceeded) {
     if (probe !== this.probe) return;
     this.probe = undefined;
     if (hasSucceeded) {
@@ -126,7 +126,7 @@ export class ContactState {
     this.#update();
   }
 
-  /** Notes that the network may have changed. */
+  /** Handles a sign that the network may have changed, such as a wake from sleep. */
   wake() {
     if (this.state === 'offline' && !this.isTurnedAway) {
       this.state = 'connecting';
@@ -157,9 +157,9 @@ export class ContactState {
     if (this.takesCalls && this.#ticks.behind >= BEHIND_TICKS) this.state = 'catching-up';
     if (this.state !== 'connected' && !this.probe) this.#probedView = '';
     this.#update();
-    if (this.#ticks.leaderless < this.#patienceTicks) return undefined;
+    if (this.#ticks.leaderless < this.#timeoutTicks) return undefined;
     this.#ticks.leaderless = 0;
-    this.#patienceTicks = Math.min(2 * this.#patienceTicks, LAST_PATIENCE_TICKS);
+    this.#timeoutTicks = Math.min(2 * this.#timeoutTicks, LAST_TIMEOUT_TICKS);
     return 'replace socket';
   }
 
@@ -199,7 +199,7 @@ export class ContactState {
     if (!this.wasUpToDate) this.state = 'catching-up';
     this.socket = { isOpen: this.socket.isOpen };
     this.#ticks.unreached = this.#ticks.noSocket = this.#ticks.leaderless = 0;
-    this.#patienceTicks = FIRST_PATIENCE_TICKS;
+    this.#timeoutTicks = FIRST_TIMEOUT_TICKS;
   }
 
   #lose() {

@@ -29,7 +29,7 @@ const SESSION = 2 ** 48;
 export class Contact {
   #host;
   #options;
-  #tell;
+  #emit;
   #timer;
   #machine = new ContactState();
   /** @type {Set<number>} The calls of clients that have no answer. */
@@ -44,15 +44,15 @@ export class Contact {
   /**
    * @param {import('./host.js').Host} host
    * @param {{ relay: string[], invitation?: string }} options
-   * @param {(message: { type: 'contact', status: Status }) => void} tell
+   * @param {(message: { type: 'contact', status: Status }) => void} emit
    */
-  constructor(host, options, tell) {
+  constructor(host, options, emit) {
     this.#host = host;
     this.#options = options;
-    this.#tell = tell;
+    this.#emit = emit;
     host.onsocket = (/** @type {boolean} */ isOpen, /** @type {number} */ code) => {
-      if (isOpen) this.#machine.noteOpen();
-      else this.#machine.noteClose(code);
+      if (isOpen) this.#machine.onOpen();
+      else this.#machine.onClose(code);
       this.#apply();
     };
     const tick = () => {
@@ -62,19 +62,19 @@ export class Contact {
     this.#timer = REAL_TIME.setTimeout(tick, TICK_MS);
   }
 
-  /** Sees each message of the host, and returns true for those that are its own. @param {any} message */
+  /** Handles each message of the host. Returns true for an answer to a probe, which no client gets. @param {any} message */
   takes({ type, report, session, id, code }) {
     if (type !== 'report' && session !== SESSION) {
       this.#calls.delete(id);
       return false;
     }
-    if (type === 'report') this.#machine.noteReport(report);
-    else this.#machine.noteAnswer(id, code === 0);
+    if (type === 'report') this.#machine.onReport(report);
+    else this.#machine.onAnswer(id, code === 0);
     this.#apply();
     return type !== 'report';
   }
 
-  /** Sees each message of a client. @param {{ type: string, id?: number }} message */
+  /** Handles each message of a client, to keep track of its calls. @param {{ type: string, id?: number }} message */
   noteRequest({ type, id }) {
     if (type === 'ask') this.#wakeIfSlept();
     if (type === 'ask' && id) this.#calls.add(id);
@@ -130,7 +130,7 @@ export class Contact {
     const status = this.#status(machine.report);
     if (applied.status !== JSON.stringify(status)) {
       applied.status = JSON.stringify(status);
-      this.#tell({ type: 'contact', status });
+      this.#emit({ type: 'contact', status });
     }
     if (machine.probe && applied.probe !== machine.probe) {
       const last = applied.probe;

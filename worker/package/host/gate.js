@@ -27,7 +27,7 @@ export class Gate {
   /** @type {Position} */
   #position = { mode: 'open' };
   #progressAt = -Infinity;
-  /** @type {Set<() => void>} In the order of the calls. */
+  /** @type {Set<() => void>} For each waiting call, in their order, the function that checks it again. */
   #waiters = new Set();
 
   /** @param {Position} position */

@@ -105,7 +105,7 @@ export class GuestDirectory {
     return used.length > 0 && !used.includes(usedName(invitation));
   }
 
-  /** Takes an invitation for the member's own, if the directory records none. @param {string} invitation */
+  /** Records an invitation as the one that the member has used, unless the directory has one. @param {string} invitation */
   async presumeUsed(invitation) {
     if ((await this.#find(USED)).length === 0)
       await this.#files.mark(this.#dir, usedName(invitation));

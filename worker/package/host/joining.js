@@ -14,18 +14,19 @@ import { REAL_TIME } from '../client/time.js';
 const STALL_MS = 60_000;
 
 /**
- * Returns a listener for a member's reports, which tells when it has received data.
+ * Returns a listener for a member's reports, which emits a message whenever the member has received
+ * data.
  *
- * @param {(message: ProgressMessage) => void} tell
+ * @param {(message: ProgressMessage) => void} emit
  */
-export function progressTeller(tell) {
+export function progressTeller(emit) {
   let known = '';
   return (/** @type {Report} */ { last, download }) => {
     const state = `${last} ${download?.received}`;
     if (state === known) return;
     known = state;
     const [receivedBytes, totalBytes] = [Number(download?.received), Number(download?.total)];
-    tell({ type: 'progress', download: download && { receivedBytes, totalBytes } });
+    emit({ type: 'progress', download: download && { receivedBytes, totalBytes } });
   };
 }
 

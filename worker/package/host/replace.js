@@ -105,7 +105,7 @@ async function completeAlone(platform, dir) {
   await platform.replacing.whileAlone(dir, `${dir}/${MEMBER}`, () => complete(platform, dir));
 }
 
-/** Each step may be repeated. @param {Platform} platform @param {string} dir */
+/** Moves the restored files into place. Each step may be repeated after a crash. @param {Platform} platform @param {string} dir */
 async function complete(platform, dir) {
   const { replacing } = platform;
   const member = `${dir}/${MEMBER}`;
@@ -127,7 +127,7 @@ async function complete(platform, dir) {
   }
 }
 
-/** What cannot be removed now is left to the next open. @param {Platform} platform @param {string} dir */
+/** Removes the staging folder. If that fails, the next open removes it. @param {Platform} platform @param {string} dir */
 async function removeStaging(platform, dir) {
   if (!isCommitted(await platform.names(dir))) await platform.remove(dir, STAGING).catch(() => {});
 }

@@ -1,4 +1,4 @@
-// `open({ dir })` keeps each member in a folder of `dir`, and notes their number in a file
+// `open({ dir })` keeps each member in a folder of `dir`, and records their number in a file
 // `members-N`. A directory without that file must not have data that a new cluster would ignore.
 
 /** The beginning of the files by which `restoreStore` keeps a directory from opening as an empty store. */

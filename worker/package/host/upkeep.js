@@ -5,7 +5,7 @@ import { ENDS_WITH_KEYS } from '../client/ttl.js';
 
 /** Timers stand still while a device sleeps, so the wall clock is read at least this often. */
 const ALARM_CHECK_MS = 1000;
-/** Watches hear of the store's progress after this time, or once its size has changed by this much. */
+/** Watches get a progress event after this time, or once the store's size has changed by this much. */
 const [PROGRESS_MS, PROGRESS_BYTES] = [250, 256 * 1024];
 const [GRANT, WATCH] = ['/v3/lease/grant', '/v3/watch'];
 
@@ -33,7 +33,7 @@ export class Upkeep {
     return endsWithKeys ? { ...message, path: `${GRANT}?ends-with-keys` } : message;
   }
 
-  /** Notes a message of the host. @param {any} message */
+  /** Handles a message of the host. @param {any} message */
   hear({ type, at, session, code }) {
     if (type === 'alarm') this.#setAlarm(at);
     if (type !== 'answer') return;

@@ -1,8 +1,8 @@
-// The events of a page after which its network may be another.
+// The events of a page after which its network may have changed.
 
 /// <reference lib="dom" />
 
-/** Calls `wake` after each of them, until the signal is aborted. @param {() => void} wake @param {AbortSignal} signal */
+/** Calls `wake` after each such event, until the signal is aborted. @param {() => void} wake @param {AbortSignal} signal */
 export function onWake(wake, signal) {
   const { document } = globalThis;
   if (!document?.defaultView) return;

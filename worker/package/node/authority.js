@@ -43,14 +43,14 @@ export function admit(socket, serve) {
   /** @param {boolean} isOrdinary */
   function handOver(isOrdinary) {
     cancel();
-    socket.pause().off('data', hear).off('close', cancel);
+    socket.pause().off('data', onData).off('close', cancel);
     if (socket.destroyed) return;
     if (isOrdinary) socket.unshift(Buffer.concat([...held, rewriter.rest]));
     serve(isOrdinary ? socket : rewriting(socket, rewriter, Buffer.concat(held)));
   }
 
   /** @param {Buffer} bytes */
-  function hear(bytes) {
+  function onData(bytes) {
     held.push(rewriter.push(bytes));
     if (rewriter.isBroken) handOver(true);
     else if (rewriter.hasReplaced || socket.bytesRead > HELD_BYTES) handOver(false);
@@ -59,7 +59,7 @@ export function admit(socket, serve) {
     hasGreeted = true;
   }
 
-  socket.on('close', cancel).on('data', hear).resume();
+  socket.on('close', cancel).on('data', onData).resume();
 }
 
 /**

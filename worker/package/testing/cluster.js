@@ -22,7 +22,7 @@ const DELAY_MAX_MS = 60_000;
 export class TestCluster {
   #members;
   #options;
-  /** @type {Map<unknown, import('./line.js').Line>} By the clients in this process. */
+  /** @type {Map<unknown, import('./line.js').Line>} The line of each client in this process. */
   #clients = new Map();
   #clientCount = 0;
   /** @type {Promise<unknown>} The fault that was asked for last. */

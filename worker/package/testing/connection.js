@@ -65,9 +65,9 @@ export class Connection {
   /** @type {Transport['stream']} */
   stream(path, request, { hear, lost }, token) {
     // A watch does not try again after this code.
-    const tellClosed = () => lost(new EtcdError(Code.Aborted, CLOSED));
+    const emitClosed = () => lost(new EtcdError(Code.Aborted, CLOSED));
     if (this.#isClosed) {
-      tellClosed();
+      emitClosed();
       return { end() {} };
     }
     const member = this.#pick();
@@ -81,7 +81,7 @@ export class Connection {
     };
     const close = () => {
       end();
-      tellClosed();
+      emitClosed();
     };
     this.#open.add(close);
     const stream = this.#line.to(member).stream(

@@ -46,7 +46,7 @@ export class Interceptor {
     this.#enter((now) => this.#shared.rules.reply(now, this.#index, session, body));
   }
 
-  /** Carries out what the rules want of this member, after they were told of something else. */
+  /** Carries out the actions that the rules have for this member after an event elsewhere. */
   flush() {
     this.#enter(() => {});
   }

@@ -6,7 +6,7 @@ import { MEMBER_LIST } from '../http/routes.js';
 /** @typedef {import('./member.js').Member} Member */
 /** @typedef {import('../host/messages.js').Request} Request */
 /** @typedef {[path: string, request: Request, signal?: AbortSignal, token?: string]} Call */
-/** @typedef {[path: string, request: Request | undefined, heard: StreamListener, token?: string]} Stream */
+/** @typedef {[path: string, request: Request | undefined, listener: StreamListener, token?: string]} Stream */
 /** @typedef {import('../client/transport.js').StreamListener} StreamListener */
 
 export class Line {
@@ -104,7 +104,7 @@ export class Line {
       isBlocked = false;
       stream?.pause(isPaused);
     };
-    const heard = {
+    const listener = {
       hear: (/** @type {unknown} */ response) => {
         this.#pass(() => hasEnded || hear(response));
         if (!this.#held || isBlocked) return;
@@ -118,7 +118,7 @@ export class Line {
         this.#pass(() => hasEnded || lost(error));
       },
     };
-    this.#pass(() => (stream = member.stream(path, request, heard, token)));
+    this.#pass(() => (stream = member.stream(path, request, listener, token)));
     return {
       say: (/** @type {any} */ message) => this.#pass(() => stream?.say(message)),
       pause: (/** @type {boolean} */ isHeld) => {

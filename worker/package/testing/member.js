@@ -115,7 +115,7 @@ export class Member {
       quotaBytes,
     };
     const host = new Host(wasm, options, (/** @type {Message} */ message) => {
-      if (this.boot?.host === host) this.#hear(message);
+      if (this.boot?.host === host) this.#onMessage(message);
     });
     rules.boot(this.#index);
     this.boot = { host, interceptor: new Interceptor(this.#index, host, this.#shared) };
@@ -165,7 +165,8 @@ export class Member {
     this.isFrozen = isFrozen;
     rules.freeze(clock.now(), this.#index, isFrozen);
     this.boot?.host[isFrozen ? 'freeze' : 'thaw']();
-    // After a thaw, the member first hears its peers, in a turn that is queued now, and then its clients.
+    // After a thaw, the member first handles its peers' messages, in a turn that is queued now,
+    // and then those of its clients.
     if (isFrozen) this.boot?.interceptor.freeze(true);
     else queueMicrotask(() => this.boot?.interceptor.freeze(this.isFrozen));
     this.#shared.changed();
@@ -193,14 +194,14 @@ export class Member {
   }
 
   /** @type {Sessions['stream']} */
-  stream(path, request, heard, token) {
-    if (this.boot) return this.boot.interceptor.sessions.stream(path, request, heard, token);
-    heard.lost(this.#refusal());
+  stream(path, request, listener, token) {
+    if (this.boot) return this.boot.interceptor.sessions.stream(path, request, listener, token);
+    listener.lost(this.#refusal());
     return { say() {}, pause() {}, end() {} };
   }
 
   /** @param {Message} message */
-  #hear({ type, report, session, body, reason }) {
+  #onMessage({ type, report, session, body, reason }) {
     if (type === 'server') {
       this.boot?.interceptor.reply(session, body);
     } else if (type === 'report') {

@@ -46,7 +46,7 @@ import { partsOf } from '../../host/paths.js';
  * @property {() => number} now in milliseconds
  * @property {(text: string) => void} warn
  * @property {() => boolean} isVisible
- * @property {() => boolean} isLeaving true from `pagehide` until `pageshow`, and `onVisibility` tells of it
+ * @property {() => boolean} isLeaving true from `pagehide` until `pageshow`, which also call `onVisibility`
  * @property {() => boolean} isFrozen Chromium may deliver a channel's messages to a frozen page
  * @property {(onTick: () => void, onVisibility: () => void) => () => void} subscribe calls `onTick`
  *   each second, and returns the function that ends the calls

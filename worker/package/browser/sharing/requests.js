@@ -14,7 +14,7 @@ import { KNOCK } from './protocol.js';
  * @typedef {import('../../client/transport.js').StreamListener} StreamListener
  * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'author' | 'stream'>} Body
  * @typedef {{ term: string, send(message: Omit<Message, 'from'>): void }} Owner
- * @typedef {{ body: Body, heard: StreamListener, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
+ * @typedef {{ body: Body, listener: StreamListener, ticks: number, owner?: Owner, isAnswered?: boolean }} Request
  */
 
 const moved = () => new EtcdError(Code.Unavailable, 'the members run in another tab now');
@@ -22,7 +22,7 @@ const moved = () => new EtcdError(Code.Unavailable, 'the members run in another 
 export class Requests {
   /** @type {Map<number, Request>} */
   #all = new Map();
-  /** @type {Map<number, Request>} Those without an owner, in the order of their numbers. */
+  /** @type {Map<number, Request>} The requests that have no owner yet, in the order of their numbers. */
   #queued = new Map();
   #lastId = KNOCK;
 
@@ -34,9 +34,9 @@ export class Requests {
     return [...this.#all.values()].some(({ isAnswered }) => !isAnswered);
   }
 
-  /** Queues a request, and returns its number. @param {Body} body @param {StreamListener} heard */
-  add(body, heard) {
-    const request = { body, heard, ticks: 0 };
+  /** Queues a request, and returns its number. @param {Body} body @param {StreamListener} listener */
+  add(body, listener) {
+    const request = { body, listener, ticks: 0 };
     this.#lastId += 1;
     this.#all.set(this.#lastId, request);
     this.#queued.set(this.#lastId, request);
@@ -69,7 +69,7 @@ export class Requests {
       } catch (error) {
         // A channel refuses a request that it cannot clone.
         this.cancel(id);
-        request.heard.lost(/** @type {Error} */ (error));
+        request.listener.lost(/** @type {Error} */ (error));
       }
     }
   }
@@ -83,16 +83,16 @@ export class Requests {
       return this.#requeue((one) => one === request);
     request.isAnswered = true;
     if (code || !request.body.stream) this.#all.delete(id);
-    if (code) request.heard.lost(new EtcdError(code, answer));
-    else request.heard.hear(answer);
+    if (code) request.listener.lost(new EtcdError(code, answer));
+    else request.listener.hear(answer);
   }
 
-  /** Notes that a term has ended, after it has answered all calls that it took. @param {string} term */
+  /** Handles the end of a term, which has answered all calls that it accepted. @param {string} term */
   stopped(term) {
     this.#requeue(({ owner }) => owner?.term === term);
   }
 
-  /** Fails what was sent to terms before this one. @param {string} term */
+  /** Fails the requests that were sent to terms before this one. @param {string} term */
   failOtherTerms(term) {
     this.fail(({ owner }) => owner && owner.term !== term && routine(moved()));
   }
@@ -107,7 +107,7 @@ export class Requests {
       const error = this.#all.has(id) && errorOf(request);
       if (!error) continue;
       this.cancel(id);
-      request.heard.lost(error);
+      request.listener.lost(error);
     }
   }
 

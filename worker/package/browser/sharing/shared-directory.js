@@ -68,15 +68,15 @@ export class SharedDirectory {
   #lockRequest;
   /** @type {string | undefined} The last term that is known to have this client's directory. */
   #checkedTerm;
-  /** @type {import('./requests.js').Owner | undefined} The last other one that has answered, until it stops. */
+  /** @type {import('./requests.js').Owner | undefined} The last owner in another tab that has answered, until it stops. */
   #lastOwner;
-  /** @type {EtcdError | undefined} The error of all requests, once this client is to end. */
+  /** @type {EtcdError | undefined} Set once this client must end. All requests then fail with this error. */
   #endError;
   #finish = () => {};
   #finished;
   #isOpen = false;
   /** Whether another owner has answered since this client began its last start. */
-  #hasHeardOwner = false;
+  #hasOwnerAnswered = false;
   #ticks = 0;
   #silentTicks = 0;
   #pausedUntil = 0;
@@ -154,8 +154,8 @@ export class SharedDirectory {
   }
 
   /** @type {Transport['stream']} */
-  stream(path, request, heard, token) {
-    return this.#request({ path, request, token, stream: true }, heard);
+  stream(path, request, listener, token) {
+    return this.#request({ path, request, token, stream: true }, listener);
   }
 
   // A page lives for as long as it is open.
@@ -166,13 +166,13 @@ export class SharedDirectory {
     return this.#finished;
   }
 
-  /** @param {import('./requests.js').Body} body @param {import('./requests.js').StreamListener} heard */
-  #request(body, heard) {
+  /** @param {import('./requests.js').Body} body @param {import('./requests.js').StreamListener} listener */
+  #request(body, listener) {
     if (this.#endError) {
-      heard.lost(this.#endError);
+      listener.lost(this.#endError);
       return { end() {} };
     }
-    const id = this.#requests.add(body, heard);
+    const id = this.#requests.add(body, listener);
     if (this.state === 'owning') {
       this.#sendToOwnTerm();
     } else if (this.#ownerWithoutKnock) {
@@ -240,7 +240,7 @@ export class SharedDirectory {
   /** Runs one term. The caller holds the lock. */
   async #own() {
     this.state = 'starting';
-    this.#hasHeardOwner = false;
+    this.#hasOwnerAnswered = false;
     this.#lastOwner = undefined;
     // A start would create a deleted directory again.
     if (!(await this.#storage.now())) return;
@@ -284,10 +284,10 @@ export class SharedDirectory {
     const code = cause instanceof EtcdError ? cause.code : undefined;
     this.#channel.post({ from: this.#id, to: ALL, notice: 'failed', code, answer: cause.message });
     // An owner can have the files without this page's lock: see `openFiles`.
-    this.#failUnanswered(cause, this.#hasHeardOwner ? SILENT_TICKS : 0);
+    this.#failUnanswered(cause, this.#hasOwnerAnswered ? SILENT_TICKS : 0);
   }
 
-  /** Gives the error of a start to the requests that have waited so long. @param {Error} cause @param {number} minTicks */
+  /** Fails the requests that have waited for this many ticks, with the error of a start. @param {Error} cause @param {number} minTicks */
   #failUnanswered(cause, minTicks) {
     const text = `kvorum: the members of ${this.#directory.path} could not start: ${cause.message}`;
     // A stream that was answered may belong to an owner that still serves.
@@ -369,7 +369,7 @@ export class SharedDirectory {
       this.#seekLock();
     } else if (to === this.#id) {
       this.#silentTicks = 0;
-      this.#hasHeardOwner = true;
+      this.#hasOwnerAnswered = true;
       if (notice === 'probe') this.#knock();
       else if (id === KNOCK) this.#meetOwner(message);
       else if (!notice) this.#requests.receive(message);

@@ -28,7 +28,7 @@ export class Term {
   #state = 'serving';
   #members;
   #parts;
-  /** @type {Map<string, Session>} By client. */
+  /** @type {Map<string, Session>} The session of each client. */
   #sessions = new Map();
   /** @type {Set<Promise<void>>} */
   #calls = new Set();

@@ -29,7 +29,7 @@ import { ANSWERS_PINGS, PING, PONG, SILENCE_MS } from './peer-socket.js';
 const MEMBER = 0;
 const CHECK_MS = 2000;
 /** A stranger has to get in, and a guest to send a frame, within so many checks. */
-const PATIENCE_CHECKS = 5;
+const TIMEOUT_CHECKS = 5;
 /** Rest is offered after so many checks without a frame, and then again after so many. */
 const [SILENT_CHECKS, REST_CHECKS] = [2, LINK_REST_MS / CHECK_MS];
 const STRANGERS = 64;
@@ -41,14 +41,14 @@ const QUEUED_BYTES = 24 * 1024 * 1024;
 /** The queues are added up whenever so many more bytes were sent. */
 const COUNT_EVERY_BYTES = 1024 * 1024;
 
-/** The checks for which a connection may be silent. @param {Connection} connection */
-function patienceOf({ kind, rest }) {
-  if (rest === 'resting') return REST_CHECKS + PATIENCE_CHECKS;
-  if (kind === 'guest' || kind === 'stranger') return PATIENCE_CHECKS;
+/** The number of checks for which a connection may be silent. @param {Connection} connection */
+function timeoutOf({ kind, rest }) {
+  if (rest === 'resting') return REST_CHECKS + TIMEOUT_CHECKS;
+  if (kind === 'guest' || kind === 'stranger') return TIMEOUT_CHECKS;
   return kind === 'object' ? SILENCE_MS / CHECK_MS : Infinity;
 }
 
-/** The text that is due at a check, if any. @param {Connection} connection */
+/** The keepalive to send at a check, if any. @param {Connection} connection */
 function keepaliveOf({ kind, wantsKeepalive, rest, checks }) {
   if (rest === 'resting') return checks === REST_CHECKS ? REST_OFFER : undefined;
   if (rest === 'active' && kind !== 'stranger' && checks > SILENT_CHECKS) return REST_OFFER;
@@ -162,7 +162,7 @@ export class Entrance {
   #check() {
     for (const [conn, connection] of this.#connections) {
       const { kind, ticket } = connection;
-      const isLate = ++connection.checks > patienceOf(connection);
+      const isLate = ++connection.checks > timeoutOf(connection);
       if (!this.#host.runs) this.#turnAway(conn);
       else if (kind === 'guest' && !this.#host.admits(ticket)) this.#judge(conn, connection);
       const keepalive = keepaliveOf(connection);

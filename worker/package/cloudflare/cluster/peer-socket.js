@@ -1,5 +1,5 @@
 // A socket between two objects, in the form of a port. The platform may withhold its close event, so a
-// side that hears nothing sends a ping, and takes a ping without an answer for the end.
+// side that receives nothing sends a ping, and treats the link as lost if that gets no answer.
 
 /// <reference path="../platform.d.ts" />
 
@@ -27,7 +27,7 @@ export async function dial(request) {
 export class PeerSocket extends EventTarget {
   /** @type {((message: { data: Uint8Array }) => void) | undefined} */
   onmessage;
-  /** @type {WebSocket | undefined} Until it has ended. */
+  /** @type {WebSocket | undefined} The socket, until it has ended. */
   #socket;
   #checksUntilPing = IDLE_CHECKS;
   /** @type {ReturnType<typeof setInterval> | undefined} */

@@ -1,5 +1,6 @@
-// An object whose member the cluster has removed. It notes that for good, and from then on starts no
-// member and sets no alarm. The Worker and its peers stop calling it, so that it is no longer billed.
+// An object whose member the cluster has removed. It records that permanently, and from then on
+// starts no member and sets no alarm. The Worker and its peers stop calling it, so that it is no
+// longer billed.
 
 /// <reference path="../platform.d.ts" />
 
@@ -42,7 +43,7 @@ export const isFromRemoved = ({ headers }) => headers.has(REMOVED_HEADER);
 /** @type {Map<string, boolean>} Whether each object that has answered this Worker is still a member. */
 const isMember = new Map();
 
-/** The objects to ask. If all were removed, they say so. @param {string[]} names */
+/** The objects to send requests to. If all were removed, it returns them all, so that they report it. @param {string[]} names */
 export function withoutRemoved(names) {
   const members = names.filter((name) => isMember.get(name) !== false);
   return members.length > 0 ? members : names;

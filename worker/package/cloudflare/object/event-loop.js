@@ -20,7 +20,7 @@ const ROUND_MS = 2;
 /** The rounds before a step. Calls move the clock too, and must not starve the work. */
 const ROUNDS_MAX = 12;
 
-/** @typedef {{ behind(): void, caughtUp(): void }} ClockListener hears when the clock may be behind, and when that ends */
+/** @typedef {{ behind(): void, caughtUp(): void }} ClockListener is called when the clock may be behind, and when it has caught up */
 
 /**
  * A step runs when a read ends, which has begun in the event that planned it. The platform ties timers and
@@ -28,9 +28,9 @@ const ROUNDS_MAX = 12;
  * others back. So no step strays into a transaction of the application, and is rolled back with it.
  */
 export class Step {
-  /** @type {(() => void) | undefined} Until it has run. */
+  /** @type {(() => void) | undefined} The step's work, until it has run. */
   #work;
-  /** @type {WritableStream[]} The first and the last one whose read runs it. */
+  /** @type {WritableStream[]} The first and the last stream whose read runs the step. */
   #triggers = [];
 
   /** @param {() => void} work */
@@ -60,7 +60,7 @@ export class Step {
 export class EventLoop {
   #ctx;
   #listener;
-  /** @type {Set<Step>} In their order. */
+  /** @type {Set<Step>} The planned steps, in their order. */
   #steps = new Set();
   /** The number of the last `#runNext`, which supersedes all earlier ones. */
   #latest = 0;

@@ -12,15 +12,15 @@ import { Services } from './services.js';
  * @param {{ files: import('./files.js').SqlFiles, sleeps?: boolean, quotaBytes?: number }} options
  *   the member's options
  * @param {import('./event-loop.js').EventLoop} loop
- * @param {(message: import('../../host/messages.js').Message) => void} tell gets all messages of
+ * @param {(message: import('../../host/messages.js').Message) => void} emit gets all messages of
  *   the host except the answers
  */
-export function hostWithServices(wasm, options, loop, tell) {
+export function hostWithServices(wasm, options, loop, emit) {
   if (options.sleeps) options.files.quotaBytes = options.quotaBytes ?? Infinity;
   /** @type {Host} */
   const host = new Host(wasm, options, (/** @type {any} */ message) => {
     if (message.type === 'answer') services.hear(message);
-    else tell(message);
+    else emit(message);
   });
   const services = new Services(host, (/** @type {any} */ call) =>
     snapshot(loadSidecar, call, 'json', () => loop.nextStep()),

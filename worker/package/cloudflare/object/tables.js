@@ -59,7 +59,7 @@ export class Tables {
     this.forget();
   }
 
-  /** Notes that the tables are gone. */
+  /** Records that the tables have been deleted. */
   forget() {
     this.exist = false;
     this.hasGarbage = false;

@@ -16,7 +16,7 @@ import { deletionOf } from './rule.js';
 
 /** @typedef {import('./calls.js').Caller} Caller */
 /** @typedef {{ key: string, id: string, heardAt: number }} State */
-/** @typedef {Pick<import('./sockets.js').Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or a part of a channel */
+/** @typedef {Pick<import('./sockets.js').Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or one stream of a multiplexer */
 
 const LEASE_SECONDS = 24 * 3600;
 /** The limits for the key and the ID of a presence, which must fit into the socket's attachment. */

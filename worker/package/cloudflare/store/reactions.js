@@ -127,7 +127,7 @@ export class Reactions {
    * @param {number} first
    * @param {number} last
    */
-  noteExpiries(first, last) {
+  onExpiries(first, last) {
     if (last >= this.#oldest) this.#shared.expiries.add(first, last);
   }
 

@@ -157,7 +157,7 @@ export class Running {
       clock: upkeep.steps.clock,
       requestedGeneration: upkeep.requestedGeneration,
       /** @param {number} first @param {number} last */
-      noteExpiries: (first, last) => this.#reactions?.noteExpiries(first, last),
+      noteExpiries: (first, last) => this.#reactions?.onExpiries(first, last),
     };
     const { host, services } = hostWithServices(wasm, options, loop, (message) =>
       this.#onHostMessage(message),

@@ -473,7 +473,7 @@ export class Connection {
 
   /** @param {string} text @param {number} bytes */
   async #enqueue(text, bytes) {
-    uploads.noteWhole(this.#attachment.state?.session);
+    uploads.onWholeMessage(this.#attachment.state?.session);
     const queued = this.#queued;
     if (queued.requests >= QUEUED_REQUESTS || queued.bytes + bytes > QUEUED_BYTES) {
       return this.close({ code: Code.ResourceExhausted, text: 'etcdserver: too many requests' });

@@ -74,7 +74,7 @@ export class Steps {
    * count, and long work gets its alarms. But its steps must not pause until such an alarm, because
    * the caller may be blocking alarms.
    */
-  noteOwnCall() {
+  onOwnCall() {
     this.#maxSteps = this.#steps + MAX_STEPS;
     this.#syncs = 0;
     this.#resume();

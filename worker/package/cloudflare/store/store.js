@@ -165,7 +165,7 @@ export class Store extends DurableObject {
     const { loop, upkeep, resident } = this.#parts;
     if (!isOwn) return needsClock || loop.isCatchingUp ? loop.catchUp().then(call) : call();
     if (!this.#isInTransaction()) upkeep.steps.shareWithCaller();
-    upkeep.steps.noteOwnCall();
+    upkeep.steps.onOwnCall();
     loop.restart();
     return resident.useAsOwner(call);
   }

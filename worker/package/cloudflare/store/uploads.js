@@ -58,7 +58,7 @@ export class Uploads {
    *
    * @param {string} session
    */
-  noteWhole(session) {
+  onWholeMessage(session) {
     const upload = this.#open.get(session);
     if (upload) upload.isOvertaken = true;
   }
