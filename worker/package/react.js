@@ -9,14 +9,16 @@ import { toBase64 } from './client/bytes.js';
 import { checkOptions } from './client/options.js';
 import { json, number } from './client/values.js';
 
-/** @param {import('./index.js').Data | undefined} data */
+/** @import { Client, Data, LiveOptions, ValueType } from './index.js' */
+
+/** @param {Data | undefined} data */
 const contentOf = (data) => (data && typeof data === 'object' ? `\0${toBase64(data)}` : data);
 
 /**
  * Returns what changes when the type of the values does. A type that is a new object in each rendering
  * is written inline, and counts as the same while the source of its `decode` is.
  *
- * @param {import('./index.js').ValueType<any> | undefined} as
+ * @param {ValueType<any> | undefined} as
  */
 function useType(as) {
   const seen = useRef();
@@ -36,9 +38,9 @@ function useType(as) {
 }
 
 /**
- * @param {import('./index.js').Client | null | undefined} etcd
- * @param {import('./index.js').Data} key
- * @param {import('./index.js').LiveOptions<false, any>} [given]
+ * @param {Client | null | undefined} etcd
+ * @param {Data} key
+ * @param {LiveOptions<false, any>} [given]
  */
 export function useLive(etcd, key, given = {}) {
   const options = checkOptions('live', given);

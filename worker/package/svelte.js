@@ -1,9 +1,11 @@
 // A Svelte store with the current key-value pairs of a key or range: see live.js.
 
+/** @import { Client, Data, LiveOptions } from './index.js' */
+
 /**
- * @param {import('./index.js').Client | null | undefined} etcd
- * @param {import('./index.js').Data} key
- * @param {import('./index.js').LiveOptions<any, any>} [options]
+ * @param {Client | null | undefined} etcd
+ * @param {Data} key
+ * @param {LiveOptions<any, any>} [options]
  */
 export function live(etcd, key, options = {}) {
   const keys = etcd?.live(key, options);

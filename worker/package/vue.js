@@ -3,12 +3,14 @@
 // @ts-ignore The application provides Vue.
 import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
 
-/** @typedef {import('./index.js').Client | null | undefined} MaybeClient */
+/** @import { Client, Data, LiveOptions } from './index.js' */
+
+/** @typedef {Client | null | undefined} MaybeClient */
 
 /**
  * @param {MaybeClient | { value: MaybeClient } | (() => MaybeClient)} etcd
- * @param {import('./index.js').Data | { value: any } | (() => any)} key
- * @param {import('./index.js').LiveOptions<any, any>} [options]
+ * @param {Data | { value: any } | (() => any)} key
+ * @param {LiveOptions<any, any>} [options]
  */
 export function useLive(etcd, key, options = {}) {
   const kvs = shallowRef(options.initial);

@@ -4,17 +4,33 @@ import { toBase64 } from '../client/bytes.js';
 import { isKind } from '../client/error-kinds.js';
 import { Keys } from './keys.js';
 
-/** The longest key that is stored as it is. Those of the rate limit have any path that a caller sends. */
+/** @import { SecondaryStorage } from './better-auth.js' */
+/** @import { Clients } from './keys.js' */
+
+/**
+ * The longest key that is stored as it is. Those of the rate limit have any path that a caller
+ * sends.
+ */
 const KEY_CHARACTERS = 200;
 
 // Better Auth writes the keys below before it deletes a session, and keeps the session if that fails.
-/** A user's list of sessions, and the time before which all are revoked. Neither needs to expire. */
+/**
+ * A user's list of sessions, and the time before which all are revoked. Neither needs to expire.
+ */
 const OF_USER = /^(active-sessions|revoked-sessions-before)-/;
-/** The counters of the rate limit, `ADDRESS|PATH`, for the paths that end sessions and check no password. */
+/**
+ * The counters of the rate limit, `ADDRESS|PATH`, for the paths that end sessions and check no
+ * password.
+ */
 const ENDS_SESSIONS =
   /^[^|]*\|\/(sign-out|revoke-(session|sessions|other-sessions)|multi-session\/revoke|admin\/(revoke-user-sessions?|ban-user|remove-user|stop-impersonating))$/;
 
-/** The name under which a key is stored. etcd has no empty key, but a caller may send an empty token. @param {string} key */
+/**
+ * The name under which a key is stored. etcd has no empty key, but a caller may send an empty
+ * token.
+ *
+ * @param {string} key
+ */
 async function nameOf(key) {
   if (key !== '' && key.length <= KEY_CHARACTERS) return key;
   const hash = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(key));
@@ -22,9 +38,9 @@ async function nameOf(key) {
 }
 
 /**
- * @param {import('./keys.js').Clients} etcd
+ * @param {Clients} etcd
  * @param {{ prefix?: string, stores?: number }} [options]
- * @returns {import('./better-auth.js').SecondaryStorage}
+ * @returns {SecondaryStorage}
  */
 export function secondaryStorage(etcd, options = {}) {
   const keys = new Keys('secondaryStorage', etcd, options, 'auth/');

@@ -5,7 +5,9 @@ import { Code } from '../client/error.js';
 import { CHECKED_LATER, TEXT } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 
-/** @typedef {import('../index.js').Client} Client */
+/** @import { OptionTypes } from '../client/options.js' */
+/** @import { Client } from '../index.js' */
+
 /** @typedef {Client | ((index: number) => Client)} Clients */
 
 /** A call for all keys makes a request to each store. */
@@ -19,7 +21,11 @@ export class Keys {
   #clientAt;
   #prefix;
   #count;
-  /** @type {Map<number, { client: Client, keys: Client }>} A request may need only one of many. */
+  /**
+   * A request may need only one of many.
+   *
+   * @type {Map<number, { client: Client, keys: Client }>}
+   */
   #stores = new Map();
 
   /**
@@ -29,7 +35,7 @@ export class Keys {
    * @param {Clients} etcd
    * @param {{ prefix?: string, stores?: number }} options
    * @param {string} defaultPrefix
-   * @param {import('../client/options.js').OptionTypes} [otherOptions]
+   * @param {OptionTypes} [otherOptions]
    */
   constructor(adapter, etcd, options, defaultPrefix, otherOptions = {}) {
     checkOptions(adapter, options, { prefix: TEXT, stores: CHECKED_LATER, ...otherOptions });
@@ -47,7 +53,11 @@ export class Keys {
     return this.#store(0).client;
   }
 
-  /** The namespace that has a key. @param {string} key */
+  /**
+   * The namespace that has a key.
+   *
+   * @param {string} key
+   */
   of(key) {
     return this.#store(this.#count === 1 ? 0 : Math.floor(placeOf(String(key)) * this.#count)).keys;
   }
@@ -57,7 +67,11 @@ export class Keys {
     return Array.from({ length: this.#count }, (_, index) => this.#store(index).keys);
   }
 
-  /** Deletes any number of keys; in one revision of each store, unless it refuses that. @param {string} prefix */
+  /**
+   * Deletes any number of keys; in one revision of each store, unless it refuses that.
+   *
+   * @param {string} prefix
+   */
   async deleteAll(prefix) {
     await Promise.all(this.all().map((keys) => deleteAll(keys, prefix)));
   }

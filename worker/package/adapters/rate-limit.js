@@ -7,6 +7,9 @@
 import { shown } from '../client/options.js';
 import { Keys } from './keys.js';
 
+/** @import { Clients } from './keys.js' */
+/** @import { RateLimitStore } from './rate-limit.js' */
+
 const PREFIX = 'rate/';
 /** How far the clocks of two callers may differ before a counter expires within its window. */
 const SKEW_SECONDS = 2;
@@ -17,9 +20,9 @@ const NO_PREFIX =
   "a limit that is a function needs a prefix of its own: rateLimitStore(etcd, { prefix: 'rate/NAME/' })";
 
 /**
- * @param {import('./keys.js').Clients} etcd
+ * @param {Clients} etcd
  * @param {{ prefix?: string, stores?: number }} [options]
- * @returns {import('./rate-limit.js').RateLimitStore}
+ * @returns {RateLimitStore}
  */
 export function rateLimitStore(etcd, options = {}) {
   const keys = new Keys('rateLimitStore', etcd, options, PREFIX);
@@ -34,7 +37,11 @@ export function rateLimitStore(etcd, options = {}) {
     return state;
   }
 
-  /** The counter of a key in the present window. @param {string} key */
+  /**
+   * The counter of a key in the present window.
+   *
+   * @param {string} key
+   */
   function counterOf(key) {
     const { windowMs, folder } = settings();
     const now = Date.now();

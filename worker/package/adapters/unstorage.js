@@ -6,16 +6,26 @@ import { Code } from '../client/error.js';
 import { anySignal } from '../client/signals.js';
 import { Keys, keysWith } from './keys.js';
 
-/** @typedef {import('./unstorage.js').Driver} Driver */
-/** @typedef {import('../index.js').Watch} Watch */
+/** @import { Client, Watch } from '../index.js' */
+/** @import { Clients } from './keys.js' */
+/** @import { DriverOptions } from './unstorage.js' */
 
-/** The most requests that one call has under way, and the characters of their values after which none is added. */
+/** @typedef {import('./unstorage.js').Driver} Driver */
+
+/**
+ * The most requests that one call has under way, and the characters of their values after which
+ * none is added.
+ */
 const [BATCH_ITEMS, BATCH_CHARACTERS] = [32, 256 * 1024];
 
 /** @param {string} key */
 const toEtcd = (key) => key.replaceAll(':', '/');
 
-/** Whether unstorage can name a key, which other clients may have put. @param {string} key */
+/**
+ * Whether unstorage can name a key, which other clients may have put.
+ *
+ * @param {string} key
+ */
 const isNameable = (key) => !/[:\\?]|(^|\/)\.{0,2}(\/|$)/.test(key);
 
 /** @param {unknown} error */
@@ -46,8 +56,8 @@ async function inBatches(items, work) {
 }
 
 /**
- * @param {import('./keys.js').Clients} etcd
- * @param {import('./unstorage.js').DriverOptions & { stores?: number }} [options]
+ * @param {Clients} etcd
+ * @param {DriverOptions & { stores?: number }} [options]
  * @returns {Driver}
  */
 export function driver(etcd, options = {}) {
@@ -69,7 +79,7 @@ export function driver(etcd, options = {}) {
   }
 
   /**
-   * @param {import('../index.js').Client} store
+   * @param {Client} store
    * @param {Watch} first
    * @param {AbortSignal} signal
    * @param {Parameters<Driver['watch']>[0]} listener

@@ -16,6 +16,10 @@ import { ALL, acquire, frozenError, nameOf, openChannel } from './sharing/protoc
 import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
 import { StandbyThread, Thread } from './threads.js';
 
+/** @import { Platform } from '../host/open-store.js' */
+/** @import { OpenOptions } from '../index.js' */
+/** @import { Browser } from './sharing/protocol.js' */
+
 const TICK_MS = 1000;
 const TIMEOUT_MS = SILENT_TICKS * TICK_MS;
 const RETRY_MS = 50;
@@ -24,7 +28,7 @@ const MARKER = 'marker-';
 /** @param {string} name */
 export const isMarker = (name) => name.startsWith(MARKER);
 
-/** @returns {import('./sharing/protocol.js').Browser} */
+/** @returns {Browser} */
 function thisBrowser() {
   let [isFrozen, isLeaving] = [false, false];
   return {
@@ -74,7 +78,7 @@ function thisBrowser() {
  * Returns the transport to a directory's members. It first loads all that a start needs: when this
  * tab's turn comes, it may be offline, or a deployment may have removed these files.
  *
- * @param {import('../index.js').OpenOptions & { dir: string }} options
+ * @param {OpenOptions & { dir: string }} options
  * @param {() => Promise<string[]>} chooseMembers reads or records the names of the members
  * @param {(names: string[], platform: object) => Promise<any>} start
  */
@@ -128,11 +132,20 @@ export async function share(
   return Object.assign(shared, { presences });
 }
 
-/** Reads a backup into a Blob, because a restore needs random access. The browser may keep it in memory. @param {any} backup */
+/**
+ * Reads a backup into a Blob, because a restore needs random access. The browser may keep it in
+ * memory.
+ *
+ * @param {any} backup
+ */
 export const download = async (backup) =>
   backup instanceof Blob ? backup : new Response(backup).blob();
 
-/** Runs browser/restore.js. @type {import('../host/open-store.js').Platform['restore']} */
+/**
+ * Runs browser/restore.js.
+ *
+ * @type {Platform['restore']}
+ */
 export async function restore(order, blob, script) {
   const [thread, message] = [new Thread(script), { type: 'restore', ...order, blob }];
   const { code, reason } = await new Promise((resolve) => {
@@ -222,7 +235,11 @@ async function checkStorage() {
   });
 }
 
-/** Returns a function that says whether the directory still has its present marker. @param {string} dir */
+/**
+ * Returns a function that says whether the directory still has its present marker.
+ *
+ * @param {string} dir
+ */
 async function watchMarker(dir) {
   const directory = await directoryOf(dir);
   const names = await namesIn(directory);
@@ -243,7 +260,13 @@ async function watchMarker(dir) {
       );
 }
 
-/** Keeps others from creating or deleting a directory. @template T @param {string} dir @param {() => Promise<T>} work */
+/**
+ * Keeps others from creating or deleting a directory.
+ *
+ * @template T
+ * @param {string} dir
+ * @param {() => Promise<T>} work
+ */
 export const whileSettingUp = (dir, work) => whileLocked(dir, `setup-${nameOf(dir)}`, work);
 
 /** @template T @param {string} dir @param {string} lock @param {() => Promise<T>} work */

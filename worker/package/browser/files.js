@@ -6,7 +6,11 @@ import { OpfsFiles, TAKEN, patiently } from './opfs.js';
 import { ReopeningFiles } from './quota.js';
 import { partsOf } from '../host/paths.js';
 
-/** The directory with this path, which by default is made if it is missing. @param {string} path */
+/**
+ * The directory with this path, which by default is made if it is missing.
+ *
+ * @param {string} path
+ */
 export async function directoryOf(path, create = true) {
   let directory = await navigator.storage.getDirectory();
   for (const name of partsOf(path))

@@ -2,7 +2,7 @@
 // rounded up to a power of two, until the file is closed. A member at the quota would therefore stay
 // full after its data was deleted. So a refused write reopens the files whose size has changed.
 
-/** @typedef {import('./opfs.js').OpfsFiles} OpfsFiles */
+/** @import { OpfsFiles } from './opfs.js' */
 
 /** Makes the handles of a directory replaceable. The caller must hold the directory's lock. */
 export class ReopeningFiles {

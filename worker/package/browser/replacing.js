@@ -7,7 +7,9 @@ import { directoryOf, namesIn } from './files.js';
 import { patiently } from './opfs.js';
 import { acquire, nameOf } from './sharing/protocol.js';
 
-/** @type {import('../host/replace.js').Steps} */
+/** @import { Steps } from '../host/replace.js' */
+
+/** @type {Steps} */
 export const replacing = {
   tryLock: (staging) => acquire(navigator.locks, nameOf(staging), { ifAvailable: true }),
 

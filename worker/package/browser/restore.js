@@ -3,7 +3,13 @@
 import { restoreInto } from '../host/restore.js';
 import { openFiles } from './files.js';
 
-/** Returns the answer to a message `restore`. @param {import('../host/restore.js').Order & { blob: Blob }} order */
+/** @import { Order } from '../host/restore.js' */
+
+/**
+ * Returns the answer to a message `restore`.
+ *
+ * @param {Order & { blob: Blob }} order
+ */
 export async function restoreHere({ blob, ...order }) {
   const reader = new /** @type {any} */ (globalThis).FileReaderSync();
   try {

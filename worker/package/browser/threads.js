@@ -10,7 +10,11 @@ export class Thread {
   isTerminated = false;
   #worker;
   #post;
-  /** @type {Promise<unknown>} Resolves when the last start or stop is over. */
+  /**
+   * Resolves when the last start or stop is over.
+   *
+   * @type {Promise<unknown>}
+   */
   #settled = Promise.resolve();
   /** @type {{ types: string[], resolve(value?: unknown): void } | undefined} */
   #awaited;
@@ -45,7 +49,11 @@ export class Thread {
     return this.#settled;
   }
 
-  /** Terminates the Worker, and reports its member as failed. @param {string} reason */
+  /**
+   * Terminates the Worker, and reports its member as failed.
+   *
+   * @param {string} reason
+   */
   fail(reason) {
     if (this.isTerminated) return;
     this.#terminate();

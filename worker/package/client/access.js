@@ -5,7 +5,8 @@ import { LOGIN } from './known-options.js';
 import { DATA, FLAG, FUNCTION, LIST, TEXT, either, optionType } from './option-types.js';
 import { checkOptions } from './options.js';
 
-/** @typedef {import('../index.js').ConnectOptions} ConnectOptions */
+/** @import { ConnectOptions } from '../index.js' */
+
 /** @typedef {{ ca?: any, cert?: any, key?: any }} Certificates */
 /** @typedef {(certificates: Certificates) => typeof fetch} Secured */
 

@@ -4,6 +4,8 @@
 import { Code, EtcdError } from './error.js';
 import { withOutcome } from './outcome.js';
 
+/** @import { Write } from './write.js' */
+
 /**
  * The memory limit for the pending writes of an interactive client, and the overhead of one write
  * in addition to its request.
@@ -44,7 +46,7 @@ export class Backlog {
   }
 
   /**
-   * @param {import('./write.js').Write} write
+   * @param {Write} write
    * @param {1 | -1} sign 1 when the write is queued, -1 when it is settled
    */
   count({ footprint, replaces }, sign) {
@@ -54,7 +56,7 @@ export class Backlog {
     else page?.removeEventListener('beforeunload', this.#onUnload);
   }
 
-  /** @param {import('./write.js').Write} write @param {number} now */
+  /** @param {Write} write @param {number} now */
   recordAnswer({ madeAt, hasWaited, conflictsWithAll }, now) {
     const answers = this.#answers;
     if (now - answers.to > LAG_MS / 2) answers.from = now;

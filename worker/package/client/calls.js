@@ -13,8 +13,14 @@ import { Session } from './session.js';
 import { Users } from './users.js';
 import { typedAnswer } from './values.js';
 
+/** @import { Data, GetOptions, IncrementOptions } from '../index.js' */
+/** @import { Key } from './keys.js' */
+/** @import { Method, Request } from './request.js' */
+/** @import { Call } from './session.js' */
+/** @import { Time } from './time.js' */
+/** @import { Transport } from './transport.js' */
+
 /**
- * @typedef {import('./keys.js').Key} Key
  * @typedef {{ phase: 'open' | 'closed' | 'outlasting', locks: HeldLocks }} State in the phase
  *   `outlasting`, calls are still accepted while the client closes
  */
@@ -27,8 +33,8 @@ export class Calls {
   #state;
 
   /**
-   * @param {import('./transport.js').Transport | Users} transport
-   * @param {import('./time.js').Time} time
+   * @param {Transport | Users} transport
+   * @param {Time} time
    */
   static on(transport, time) {
     if (transport instanceof Users) return new Calls(transport, '');
@@ -96,9 +102,9 @@ export class Calls {
   }
 
   /**
-   * @param {import('./request.js').Method} method
-   * @param {import('./request.js').Request} request
-   * @param {import('../index.js').GetOptions<boolean, any> & { coalesce?: boolean }} options
+   * @param {Method} method
+   * @param {Request} request
+   * @param {GetOptions<boolean, any> & { coalesce?: boolean }} options
    */
   send(method, request, options) {
     const { signal, bytes, as, coalesce } = options;
@@ -123,15 +129,15 @@ export class Calls {
   }
 
   /**
-   * @param {import('../index.js').Data} key
-   * @param {import('../index.js').IncrementOptions} options
+   * @param {Data} key
+   * @param {IncrementOptions} options
    */
   async increment(key, options) {
     const request = checkIncrement(btoa(prefixed(this.namespace, keyOf(key))), options);
     return this.#send({ path: '/v3/kv/put', request, signal: options.signal, isIncrement: true });
   }
 
-  /** @param {import('./session.js').Call} call */
+  /** @param {Call} call */
   #send(call) {
     call.signal?.throwIfAborted();
     if (this.#state.phase === 'closed') throw closed();

@@ -13,21 +13,23 @@ import { firstOf, keyDeleted, release, whileLeased } from './recipes.js';
 import { repeat } from './repeat.js';
 import { anySignal } from './signals.js';
 
+/** @import { Client, Data, QueueOptions } from '../index.js' */
+/** @import { HeldLocks } from './held-locks.js' */
+/** @import { Time } from './time.js' */
+
 const LEASE_SECONDS = 10;
 /** The timeout for the final check of a lock, and for a release while the client closes. */
 const CHECK_MS = 2000;
 const POLL_MS = 1000;
 
 /**
- * @typedef {import('../index.js').Client} Client
- * @typedef {import('../index.js').Data} Data
  * @typedef {{ key: string, revision: number, lease: any }} QueuedKey a key in the queue
  * @typedef {object} Parts
  * @property {Client} etcd a client whose calls fail once the client closes
  * @property {Client} outlasting a client whose calls still work while it closes
- * @property {import('./held-locks.js').HeldLocks} locks
+ * @property {HeldLocks} locks
  * @property {AbortSignal} [userChanged]
- * @property {import('./time.js').Time} time
+ * @property {Time} time
  */
 
 /** @param {string} name @param {string} how @param {unknown} [cause] */
@@ -89,7 +91,7 @@ export class Claim {
    * Takes the lock. Without `waits`, it returns false if the lock is not free.
    *
    * @param {Data} value
-   * @param {import('../index.js').QueueOptions} options
+   * @param {QueueOptions} options
    * @param {boolean} waits
    */
   async take(value, { ttl = LEASE_SECONDS, signal: given }, waits) {

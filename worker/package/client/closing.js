@@ -2,6 +2,8 @@
 
 import { REAL_TIME } from './time.js';
 
+/** @import { Session } from './session.js' */
+
 /**
  * The wait ends after this many ticks without an answer. It counts ticks and not time, because a
  * tab may be frozen. It must exceed seven seconds: a write that a server loses with its leader
@@ -15,7 +17,7 @@ const TICK_MS = 1000;
  * Returns undefined if there are no such writes. The timers are real, because a test may never
  * advance its clock.
  *
- * @param {import('./session.js').Session} session
+ * @param {Session} session
  * @param {AbortSignal} giveUp
  * @returns {Promise<void> | undefined}
  */

@@ -5,10 +5,12 @@ import { taking } from './arguments.js';
 import { Client } from './client.js';
 import { Users } from './users.js';
 
+/** @import { Secured } from './access.js' */
+
 /**
  * Creates the function `connect` for a platform.
  *
- * @param {import('./access.js').Secured} [secured]
+ * @param {Secured} [secured]
  */
 export const connector = (secured) =>
   taking(

@@ -5,10 +5,14 @@ import { abortable } from './abortable.js';
 import { Code, EtcdError } from './error.js';
 import { isRoutine } from './retries.js';
 
+/** @import { GuestState, JoinProgress } from '../index.js' */
+/** @import { Time } from './time.js' */
+/** @import { Transport } from './transport.js' */
+
 /**
  * @typedef {object} Contact
- * @property {import('../index.js').GuestState} state
- * @property {import('../index.js').JoinProgress} [progress]
+ * @property {GuestState} state
+ * @property {JoinProgress} [progress]
  * @property {string} [user] the user of the member's invitation, or empty; missing while no member
  *   answers
  * @property {boolean} [isInDoubt] set while a connected member verifies its connection
@@ -35,8 +39,8 @@ const FINAL = [Code.Aborted, Code.DataLoss];
  * Calls `listener` whenever the guest's connection changes, until the signal is aborted. It gets
  * two states: `shown` stays connected while the member moves to another tab, and `actual` does not.
  *
- * @param {Pick<import('./transport.js').Transport, 'stream'>} transport
- * @param {import('./time.js').Time} time
+ * @param {Pick<Transport, 'stream'>} transport
+ * @param {Time} time
  * @param {AbortSignal | undefined} signal
  * @param {(shown: Contact, actual: Contact) => void} listener
  */
@@ -89,7 +93,10 @@ export function watchContact(transport, time, signal, listener) {
   open();
 }
 
-/** Lets the writes of an interactive guest wait while it is not connected, as reach.js does for a server. */
+/**
+ * Lets the writes of an interactive guest wait while it is not connected, as reach.js does for a
+ * server.
+ */
 export class GuestReach {
   pauseMs = 0;
   #transport;
@@ -99,8 +106,8 @@ export class GuestReach {
   #waiters = new Set();
 
   /**
-   * @param {import('./transport.js').Transport} transport
-   * @param {import('./time.js').Time} time
+   * @param {Transport} transport
+   * @param {Time} time
    */
   constructor(transport, time) {
     this.#transport = transport;

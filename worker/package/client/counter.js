@@ -10,9 +10,11 @@ import { shown } from './options.js';
 import { pauses, sleep } from './pauses.js';
 import { ttlField, withLeases } from './ttl.js';
 
+/** @import { Client } from '../index.js' */
+/** @import { Time } from './time.js' */
+
 /**
- * @typedef {Pick<import('../index.js').Client, 'call'>} Caller
- * @typedef {import('./time.js').Time} Time
+ * @typedef {Pick<Client, 'call'>} Caller
  * @typedef {{ key: string, by: number, ttl?: number }} Increment its key is in base64
  */
 

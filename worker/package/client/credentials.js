@@ -5,6 +5,9 @@ import { Code, EtcdError } from './error.js';
 import { identityInToken } from './identity.js';
 import { REAL_TIME } from './time.js';
 
+/** @import { SessionTokenSource } from '../index.js' */
+/** @import { Transport } from './transport.js' */
+
 /**
  * @typedef {object} Credentials
  * @property {() => Promise<string>} obtain gets a new token
@@ -27,7 +30,7 @@ export const loggedOut = () =>
   new EtcdError(Code.Unauthenticated, 'kvorum: the user has logged out', { kind: 'LoggedOut' });
 
 /**
- * @param {import('./transport.js').Transport} transport
+ * @param {Transport} transport
  * @param {{ user: string, password: string }} login
  * @returns {Credentials}
  */
@@ -68,7 +71,7 @@ export const bearerOf = (gateway, source) => ({
  * Wraps the application's token function, so that it returns tokens of only one user. A token of
  * another user is passed to `onOtherUser` instead.
  *
- * @param {import('../index.js').SessionTokenSource} source
+ * @param {SessionTokenSource} source
  * @param {string | undefined} first a token that `source` has just returned
  * @param {AbortSignal} ended
  * @param {(token: string | null) => void} onOtherUser aborts `ended`
@@ -94,7 +97,7 @@ export function sameUser(source, first, ended, onOtherUser, onLogin) {
   };
 }
 
-/** @param {import('../index.js').SessionTokenSource} source */
+/** @param {SessionTokenSource} source */
 async function callSource(source) {
   const late = new AbortController();
   const timeout = () => late.abort(new Error(`no result within ${TOKEN_TIMEOUT_MS / 1000} s`));

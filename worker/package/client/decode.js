@@ -3,6 +3,9 @@
 import { deleteResponse, getResponse, putResponse, txnResponse } from './messages.js';
 import { Reader } from './wire.js';
 
+/** @import { KeyValue } from '../index.js' */
+/** @import { Method } from './request.js' */
+
 /**
  * @typedef {{ asBytes?: boolean, prefixBytes?: number }} Form the option `bytes`, and the length of the namespace
  * @typedef {(reader: Reader, end: number, form: Form) => any} Decoder
@@ -10,7 +13,7 @@ import { Reader } from './wire.js';
 
 const FROM_JSON = { get: getResponse, put: putResponse, delete: deleteResponse, txn: txnResponse };
 
-/** @param {import('./request.js').Method} method @param {any} message @param {Form} form */
+/** @param {Method} method @param {any} message @param {Form} form */
 export const decode = (method, message, form) =>
   message.byteLength === undefined
     ? FROM_JSON[method](message, form)
@@ -109,7 +112,7 @@ function revision(reader) {
 
 /** @param {Reader} reader @param {Form} form */
 function pair(reader, { asBytes, prefixBytes }) {
-  /** @type {import('../index.js').KeyValue<any, any>} */
+  /** @type {KeyValue<any, any>} */
   const kv = { key: '', value: '', createRevision: 0, modRevision: 0, version: 0 };
   for (let field, end = reader.enter(); (field = reader.next(end));) {
     if (field === 1) kv.key = asBytes ? reader.bytes(prefixBytes) : reader.text(prefixBytes);

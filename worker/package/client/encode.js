@@ -5,7 +5,8 @@
 import { toBase64 } from './bytes.js';
 import { Writer } from './wire.js';
 
-/** @typedef {import('./request.js').Request} Request */
+/** @import { Method, Request } from './request.js' */
+/** @import { Capabilities, Encoded } from './transport.js' */
 
 const INT64_MAX = 2n ** 63n - 1n;
 /** The deepest nesting of transactions that is encoded as protobuf. */
@@ -30,10 +31,10 @@ export const METHODS = {
 };
 
 /**
- * @param {import('./request.js').Method} method
+ * @param {Method} method
  * @param {Request} request
- * @param {import('./transport.js').Capabilities['takesProtobuf']} takesProtobuf
- * @returns {import('./transport.js').Encoded}
+ * @param {Capabilities['takesProtobuf']} takesProtobuf
+ * @returns {Encoded}
  */
 export function encode(method, request, takesProtobuf) {
   const { path, grpc, write } = METHODS[method];

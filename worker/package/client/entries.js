@@ -1,10 +1,13 @@
 // The sorted list of a `live()` view.
 
+/** @import { KeyValue } from '../index.js' */
+/** @import { Key } from './keys.js' */
+
 /**
  * @typedef {object} Entry
- * @property {import('./keys.js').Key} key the full key as bytes, since keys that are not UTF-8 may
+ * @property {Key} key the full key as bytes, since keys that are not UTF-8 may
  *   decode to the same text
- * @property {import('../index.js').KeyValue<any, any> | undefined} kv missing if it cannot be
+ * @property {KeyValue<any, any> | undefined} kv missing if it cannot be
  *   decoded
  */
 

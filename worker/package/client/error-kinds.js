@@ -7,9 +7,9 @@
 
 import { ERROR_TEXTS } from '../generated/error-texts.js';
 
+/** @import { ErrorKind } from '../index.js' */
+
 /**
- * @typedef {import('../index.js').ErrorKind} ErrorKind
- *
  * @typedef {object} OwnKinds
  * @property {never} Closed The client, the watch or the presence is closed. Open a new one.
  * @property {never} NoAnswer A write has had no answer, and may have been applied. Read the key before
@@ -87,7 +87,12 @@ export function kindOfResponse(status, message) {
   return status >= 500 ? 'ProxyFailed' : (kindOfText(message) ?? 'ProxyRefused');
 }
 
-/** The kind of a failure of the platform's files, or of a member's. @param {any} error @returns {ErrorKind | undefined} */
+/**
+ * The kind of a failure of the platform's files, or of a member's.
+ *
+ * @param {any} error
+ * @returns {ErrorKind | undefined}
+ */
 export const kindOfFileError = (error) =>
   error?.name === 'QuotaExceededError' || ['ENOSPC', 'EDQUOT'].includes(error?.code)
     ? 'DiskFull'
@@ -96,14 +101,27 @@ export const kindOfFileError = (error) =>
 /** @param {any} error @param {ErrorKind[]} kinds */
 export const isKind = (error, ...kinds) => kinds.includes(error?.kind);
 
-/** Why a store has denied a request. @param {string} text */
+/**
+ * Why a store has denied a request.
+ *
+ * @param {string} text
+ */
 export const reasonOfDenial = (text) =>
   text.startsWith(DENIED) ? text.slice(DENIED.length) : undefined;
 
-/** Whether a member was removed by `--force-new-cluster`, and so may have the only copy of some changes. @param {unknown} reason */
+/**
+ * Whether a member was removed by `--force-new-cluster`, and so may have the only copy of some
+ * changes.
+ *
+ * @param {unknown} reason
+ */
 export const isRemovalByFork = (reason) => String(reason).includes(REMOVED_BY_FORK);
 
-/** The revision at which a watch was canceled as too large, or undefined for any other reason. @param {unknown} reason */
+/**
+ * The revision at which a watch was canceled as too large, or undefined for any other reason.
+ *
+ * @param {unknown} reason
+ */
 export const oversizedRevision = (reason) =>
   kindOfText(reason) === 'EventsTooLarge' ? Number(/\d+/.exec(String(reason))) : undefined;
 

@@ -3,6 +3,9 @@
 import { toBase64, toBytes } from './bytes.js';
 import { checkOptions, shown } from './options.js';
 
+/** @import { CallOptions, ExportOptions, KeyValue } from '../index.js' */
+/** @import { Client } from './client.js' */
+
 /** @typedef {{ write(bytes: Uint8Array): unknown, finish(): Uint8Array | Promise<ArrayBuffer> }} Sha256 */
 
 /** The lines of an export are hashed and emitted in chunks of about this many characters. */
@@ -12,7 +15,7 @@ const PIECE_LENGTH = 64 * 1024;
  * Checks the options of `backup` or `export`, and returns their signal.
  *
  * @param {'backup' | 'export'} method
- * @param {import('../index.js').CallOptions | undefined} options
+ * @param {CallOptions | undefined} options
  */
 export function signalOfFile(method, options = {}) {
   if (typeof options === 'string' || options instanceof URL) {
@@ -25,10 +28,10 @@ export function signalOfFile(method, options = {}) {
 }
 
 /**
- * @param {import('./client.js').Client} etcd
+ * @param {Client} etcd
  * @param {string} name
  * @param {Sha256} hash
- * @param {import('../index.js').ExportOptions} [options]
+ * @param {ExportOptions} [options]
  * @param {number} [pageSize]
  */
 export async function exportOf(etcd, name, hash, options, pageSize) {
@@ -111,7 +114,7 @@ export function streamOf(pieces, source = pieces, signal) {
  *
  * @param {string} cluster
  * @param {{ cluster_id: string, revision: string }} header
- * @param {AsyncIterable<import('../index.js').KeyValue<Uint8Array>>} pairs
+ * @param {AsyncIterable<KeyValue<Uint8Array>>} pairs
  * @param {Sha256} hash
  */
 async function* exported(cluster, { cluster_id: id, revision }, pairs, hash) {

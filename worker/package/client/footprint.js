@@ -6,9 +6,10 @@
 import { keyFromBase64 } from './keys.js';
 import { LEAVE } from './protocol.js';
 
+/** @import { Key, Range } from './keys.js' */
+
 /**
- * @typedef {import('./keys.js').Key} Key
- * @typedef {import('./keys.js').Range & { changes: boolean }} Access
+ * @typedef {Range & { changes: boolean }} Access
  */
 
 /**

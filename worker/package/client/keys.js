@@ -4,6 +4,8 @@
 import { endOfPrefix, toBytes } from './bytes.js';
 import { checkRange } from './options.js';
 
+/** @import { Data, KeysOptions } from '../index.js' */
+
 /**
  * @typedef {string} Key
  * @typedef {{ key: Key, range_end?: Key }} Range one key if it has no end
@@ -18,7 +20,7 @@ const NOT_ASCII = /[\u0080-\uffff]/;
  */
 const CHUNK_BYTES = 8192;
 
-/** @param {import('../index.js').Data} data @returns {Key} */
+/** @param {Data} data @returns {Key} */
 export function keyOf(data) {
   if (typeof data === 'string' && !NOT_ASCII.test(data)) return data;
   const bytes = toBytes(data);
@@ -70,8 +72,8 @@ export const prefixedEnd = (namespace, end) =>
  * The full keys that a call selects.
  *
  * @param {Key} namespace
- * @param {import('../index.js').Data} data
- * @param {import('../index.js').KeysOptions} options
+ * @param {Data} data
+ * @param {KeysOptions} options
  * @returns {Range}
  */
 export function rangeOf(namespace, data, options) {

@@ -12,6 +12,8 @@ import {
   optionType,
 } from './option-types.js';
 
+/** @import { OptionTypes } from './options.js' */
+
 const PREFIX = optionType("true or false, as in ('users/', { prefix: true })", FLAG.has);
 /**
  * The type of the option `lease`. As in etcd, 0 means no lease. Other numbers are refused, because
@@ -56,7 +58,7 @@ export const LOGIN = { user: TEXT, password: TEXT };
 /**
  * The options of each call, by its name.
  *
- * @type {Record<string, import('./options.js').OptionTypes>}
+ * @type {Record<string, OptionTypes>}
  */
 export const KNOWN_OPTIONS = {
   put: { ...ANSWER, ...PUT, coalesce: FLAG },

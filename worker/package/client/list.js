@@ -6,11 +6,15 @@ import { Code, EtcdError } from './error.js';
 import { checkRange, shown } from './options.js';
 import { typed } from './values.js';
 
-/** @typedef {import('../index.js').Client} Client */
-/** @typedef {import('../index.js').Data} Data */
-/** @typedef {import('../index.js').KeyValue<Uint8Array>} Raw */
+/**
+ * @import {
+ *   AnswerOptions, Client, Data, GetResponse, KeyValue, KeysOptions, ListOptions
+ * } from '../index.js'
+ */
+
+/** @typedef {KeyValue<Uint8Array>} Raw */
 /** @typedef {import('../index.js').GetOptions<true>} GetOptions */
-/** @typedef {(key: Data, options: GetOptions) => Promise<import('../index.js').GetResponse<Uint8Array>>} Get */
+/** @typedef {(key: Data, options: GetOptions) => Promise<GetResponse<Uint8Array>>} Get */
 
 const ORDERS = ['ascend', 'descend'];
 const PAGE_BYTES = 1024 * 1024;
@@ -45,7 +49,7 @@ export class Listing {
   /**
    * @param {Get} get
    * @param {Data} key
-   * @param {import('../index.js').ListOptions<boolean, any>} options
+   * @param {ListOptions<boolean, any>} options
    * @param {() => boolean | undefined} [holdsHistory] whether the member protects the listing's
    *   revision from compaction, for which it must learn of the listing's start and end
    * @param {() => unknown} [clusterIdNow] the cluster ID in a store's last answer; a restore
@@ -158,7 +162,7 @@ export class Listing {
  *
  * @param {Client} etcd
  * @param {Data} key
- * @param {import('../index.js').KeysOptions & import('../index.js').AnswerOptions<true>} options
+ * @param {KeysOptions & AnswerOptions<true>} options
  * @returns {Promise<{ revision: number, kvs: Raw[] }>}
  */
 export async function readWhole(etcd, key, options) {
@@ -185,7 +189,7 @@ export async function readWhole(etcd, key, options) {
  *
  * @param {Client} etcd
  * @param {Data} key
- * @param {import('../index.js').KeysOptions & import('../index.js').AnswerOptions<true>} options
+ * @param {KeysOptions & AnswerOptions<true>} options
  * @param {number} count
  */
 export async function readLast(etcd, key, options, count) {

@@ -21,19 +21,25 @@ import { anySignal, withSignals } from './signals.js';
 import { REAL_TIME } from './time.js';
 import { typed } from './values.js';
 
-/** @typedef {import('../index.js').KeyValue<any, any>} Pair */
-/** @typedef {import('../index.js').KeyValue<Uint8Array>} Raw */
-/** @typedef {import('../index.js').WatchEvent<Uint8Array>} RawEvent */
-/** @typedef {import('./entries.js').Entry} Entry */
+/** @import { KeyValue, LiveOptions, LiveStatus, ValueType, WatchEvent } from '../index.js' */
+/** @import { Calls } from './calls.js' */
+/** @import { Contact } from './copy.js' */
+/** @import { Entry } from './entries.js' */
+/** @import { Range } from './keys.js' */
+/** @import { Time } from './time.js' */
+
+/** @typedef {KeyValue<any, any>} Pair */
+/** @typedef {KeyValue<Uint8Array>} Raw */
+/** @typedef {WatchEvent<Uint8Array>} RawEvent */
 
 /**
  * @typedef {object} Source
  * @property {(signal: AbortSignal, last?: number) => Promise<{ revision: number, kvs: Raw[] }>} read
  * @property {(revision: number, signal: AbortSignal, retries: Retries) => AsyncIterable<RawEvent[]> & { resumedAt: number }} watch
- * @property {() => import('./keys.js').Range} range
- * @property {import('./calls.js').Calls} calls
+ * @property {() => Range} range
+ * @property {Calls} calls
  * @property {AbortSignal[]} closedBy one of these is aborted when the client is closed
- * @property {import('./time.js').Time} time
+ * @property {Time} time
  */
 
 /**
@@ -75,7 +81,7 @@ const REPLAY_GAP_MS = 250;
  * new read. Both serve to choose between replaying events and reading again.
  */
 const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
-/** @type {import('../index.js').LiveStatus} */
+/** @type {LiveStatus} */
 const UNREPORTED = { connected: false, pending: 0 };
 /** @type {readonly Pair[]} */
 const NO_KEYS = Object.freeze([]);
@@ -99,8 +105,8 @@ const bytesOf = (kvs) =>
 /**
  * @param {boolean} isWatching
  * @param {number} pending
- * @param {import('./copy.js').Contact} [contact]
- * @returns {import('../index.js').LiveStatus}
+ * @param {Contact} [contact]
+ * @returns {LiveStatus}
  */
 function statusOf(isWatching, pending, contact) {
   if (!contact) return { connected: isWatching, pending };
@@ -148,7 +154,7 @@ export class Live {
   /**
    * Set if a guest serves the watch.
    *
-   * @type {import('./copy.js').Contact | undefined}
+   * @type {Contact | undefined}
    */
   #contact;
   /** The session of the user who has read the entries. */
@@ -156,7 +162,7 @@ export class Live {
 
   /**
    * @param {Source} source
-   * @param {import('../index.js').LiveOptions<any, any>} options
+   * @param {LiveOptions<any, any>} options
    */
   constructor(source, options) {
     if (options.bytes && options.as) throw new TypeError('live takes either as or bytes');
@@ -551,7 +557,7 @@ export class Live {
  * cluster starts with revision 1 again.
  *
  * @param {Pair} kv
- * @param {import('../index.js').ValueType<any> | undefined} as
+ * @param {ValueType<any> | undefined} as
  */
 function fingerprint({ key, value, modRevision, version }, as) {
   try {

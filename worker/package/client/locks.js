@@ -7,9 +7,11 @@ import { Code, EtcdError } from './error.js';
 import { checkOptions } from './options.js';
 
 /**
- * @typedef {import('./claim.js').Parts} Parts
- * @typedef {import('../index.js').Data} Data
+ * @import {
+ *   CallOptions, Data, Held, LockAttempt, LockOptions, QueueOptions
+ * } from '../index.js'
  */
+/** @import { Parts } from './claim.js' */
 
 /**
  * Runs work under a lock. Throws if the lock was lost meanwhile, whatever the work's outcome.
@@ -17,10 +19,10 @@ import { checkOptions } from './options.js';
  * @template T
  * @param {Parts} parts
  * @param {string} name
- * @param {(held: import('../index.js').Held) => T | Promise<T>} work
- * @param {import('../index.js').LockOptions} options
+ * @param {(held: Held) => T | Promise<T>} work
+ * @param {LockOptions} options
  * @param {boolean} waits if false, the work runs only if the lock is free
- * @returns {Promise<import('../index.js').LockAttempt<T>>}
+ * @returns {Promise<LockAttempt<T>>}
  */
 export async function runLocked(parts, name, work, options, waits) {
   const claim = new Claim(parts, name);
@@ -41,7 +43,7 @@ export async function runLocked(parts, name, work, options, waits) {
  * @param {Parts} parts
  * @param {string} name
  * @param {Data} value
- * @param {import('../index.js').QueueOptions} options
+ * @param {QueueOptions} options
  */
 export async function campaign(parts, name, value, options) {
   const claim = new Claim(parts, name);
@@ -75,7 +77,7 @@ class Leadership {
     return this.#claim.signal;
   }
 
-  /** @param {Data} value @param {import('../index.js').CallOptions} options */
+  /** @param {Data} value @param {CallOptions} options */
   async proclaim(value, options = {}) {
     const { signal } = checkOptions('proclaim', options);
     const { key, revision, lease } = this.#claim.queuedKey;

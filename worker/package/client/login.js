@@ -15,13 +15,14 @@ import { Renewal } from './renewal.js';
 import { routine } from './retries.js';
 import { REAL_TIME } from './time.js';
 
-/** @typedef {import('./transport.js').Transport} Transport */
-/** @typedef {import('./credentials.js').Credentials} Credentials */
+/** @import { ErrorKind } from '../index.js' */
+/** @import { Credentials } from './credentials.js' */
+/** @import { Transport } from './transport.js' */
 
 /**
  * The errors for a token that has expired, is missing, or predates a change to users or roles.
  *
- * @type {import('../index.js').ErrorKind[]}
+ * @type {ErrorKind[]}
  */
 const REFUSED = ['InvalidAuthToken', 'TokenExpired', 'UserEmpty', 'AuthOldRevision'];
 /** A stream fails once this many tokens of the token function were refused in a row. */

@@ -1,6 +1,8 @@
 // A member that has joined by a user's invitation is named USER~DEVICE. That is only a label: each
 // member chooses its own name.
 
+/** @import { Member } from '../index.js' */
+
 const SEPARATOR = '~';
 /** The longest escaped user name. Together with the device name, it must fit into a file name. */
 const USER_CHARS = 160;
@@ -47,7 +49,7 @@ export function partsOfName(name) {
  * Converts a member from etcd's JSON to the form that the client returns.
  *
  * @param {any} member
- * @returns {import('../index.js').Member}
+ * @returns {Member}
  */
 export function shownMember({ ID, name = '', peerURLs = [], clientURLs = [], isLearner, isGuest }) {
   const { user } = partsOfName(name);

@@ -6,7 +6,7 @@
 import { fromBase64 } from './bytes.js';
 import { keyOf, prefixed, prefixedEnd } from './keys.js';
 
-/** @typedef {import('./keys.js').Key} Key */
+/** @import { Key } from './keys.js' */
 
 const HAS_KEYS = /^\/v3\/(kv\/(range|put|deleterange|txn)|watch|kvorum\/(present|leave))$/;
 

@@ -4,7 +4,10 @@
 import { KNOWN_OPTIONS, SYNONYMS } from './known-options.js';
 import { hasFields, tagOf } from './option-types.js';
 
-/** @typedef {Record<string, import('./option-types.js').OptionType>} OptionTypes by the names of the options */
+/** @import { KeysOptions } from '../index.js' */
+/** @import { OptionType } from './option-types.js' */
+
+/** @typedef {Record<string, OptionType>} OptionTypes by the names of the options */
 
 /**
  * Throws for an option that is unknown, or has the wrong type. One that is undefined counts as absent.
@@ -43,7 +46,7 @@ export function checkArgument(what, value, type) {
 /**
  * Throws if the options select a range in more than one way.
  *
- * @param {import('../index.js').KeysOptions} options
+ * @param {KeysOptions} options
  */
 export function checkRange({ prefix, fromKey, rangeEnd }) {
   if (prefix ? fromKey || rangeEnd !== undefined : fromKey && rangeEnd !== undefined)

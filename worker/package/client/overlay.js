@@ -11,10 +11,13 @@ import { decode } from './decode.js';
 import { merged } from './entries.js';
 import { bytesOfKey, contains, overlap } from './keys.js';
 
+/** @import { KeyValue } from '../index.js' */
+/** @import { Calls } from './calls.js' */
+/** @import { Entry } from './entries.js' */
+/** @import { Range } from './keys.js' */
+/** @import { Write } from './write.js' */
+
 /**
- * @typedef {import('./entries.js').Entry} Entry
- * @typedef {import('./keys.js').Range} Range
- * @typedef {import('./write.js').Write} Write
  * @typedef {Range & { number: number, value?: string | Uint8Array, entry?: Entry, revision?: number, mayLackEvent?: boolean }} Change
  */
 
@@ -42,7 +45,7 @@ export class Overlay {
   #answered = new Set();
 
   /**
-   * @param {import('./calls.js').Calls} calls
+   * @param {Calls} calls
    * @param {Range} view
    * @param {(isCall: boolean) => void} changed
    */
@@ -95,7 +98,7 @@ export class Overlay {
    * The entries with the writes applied.
    *
    * @param {Entry[]} entries
-   * @param {(kv: import('../index.js').KeyValue<Uint8Array>) => Entry['kv']} decodePair
+   * @param {(kv: KeyValue<Uint8Array>) => Entry['kv']} decodePair
    */
   over(entries, decodePair) {
     const ranges = [...this.#ranges];

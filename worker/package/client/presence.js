@@ -17,14 +17,17 @@ import { Retries, routine } from './retries.js';
 import { anySignal } from './signals.js';
 import { ttlField } from './ttl.js';
 
+/** @import { Client, Data, Lease, Operation, Presence, PresenceOptions } from '../index.js' */
+/** @import { Key } from './keys.js' */
+/** @import { Time } from './time.js' */
+/** @import { Transport } from './transport.js' */
+
 /**
- * @typedef {import('../index.js').Data} Data
- *
  * @typedef {object} Parts what presence needs of a client
- * @property {import('../index.js').Client} etcd
- * @property {import('./transport.js').Transport} way
- * @property {import('./keys.js').Key} namespace
- * @property {import('./time.js').Time} time
+ * @property {Client} etcd
+ * @property {Transport} way
+ * @property {Key} namespace
+ * @property {Time} time
  * @property {AbortSignal[]} closedBy
  */
 
@@ -60,8 +63,8 @@ const PASSING = [Code.ResourceExhausted, Code.Unknown, Code.Internal, Code.Abort
  * @param {Parts} parts
  * @param {Data} key
  * @param {any} value
- * @param {import('../index.js').PresenceOptions<any>} options
- * @returns {Promise<import('../index.js').Presence>}
+ * @param {PresenceOptions<any>} options
+ * @returns {Promise<Presence>}
  */
 export async function present(parts, key, value, options) {
   const { as, signal, ttl = globalThis.document ? PAGE_LEASE_SECONDS : LEASE_SECONDS } = options;
@@ -94,7 +97,7 @@ class Keeper {
    * @type {(() => void) | undefined}
    */
   #unlockLast;
-  /** @type {import('../index.js').Lease | undefined} */
+  /** @type {Lease | undefined} */
   #lease;
   #over = new AbortController();
   #retries;
@@ -259,7 +262,7 @@ class Keeper {
    */
   #put(lease, signal) {
     const [{ etcd }, key, last] = [this.#parts, this.#key, this.#lastLease];
-    /** @type {import('../index.js').Operation[]} */
+    /** @type {Operation[]} */
     const then = [{ put: [key, this.#value, { lease }] }];
     if (!this.#hasArrived) return etcd.txn({ then }, { signal });
     const takeOver = last && last !== lease ? [{ txn: { if: [{ key, lease: last }], then } }] : [];

@@ -4,6 +4,8 @@
 // writes that have compared it since. A change merges all segments that it covers into one: it
 // waits for their writes, so later writes need only wait for it.
 
+/** @import { Access } from './footprint.js' */
+
 /**
  * @template Write
  * @typedef {{ write: Write, previous: Comparers<Write> } | undefined} Comparers
@@ -17,7 +19,7 @@
 /** A key that sorts after all real keys. */
 const NO_END = '\uffff';
 
-/** @template {{ accesses: import('./footprint.js').Access[] }} Write */
+/** @template {{ accesses: Access[] }} Write */
 export class RangeIndex {
   /** The number of writes that were added, including those that have ended. */
   count = 0;

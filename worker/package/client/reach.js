@@ -6,6 +6,9 @@ import { abortable } from './abortable.js';
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 
+/** @import { Time } from './time.js' */
+/** @import { Transport } from './transport.js' */
+
 const PROBE_MS = 5000;
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [50, 30_000];
 /** The back-off is reset after this long without a refusal. */
@@ -32,8 +35,8 @@ export class Reach {
   #probe;
 
   /**
-   * @param {import('./transport.js').Transport} transport
-   * @param {import('./time.js').Time} time
+   * @param {Transport} transport
+   * @param {Time} time
    */
   constructor(transport, time) {
     this.#transport = transport;

@@ -5,6 +5,8 @@ import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
 import { demandedMs } from './retries.js';
 
+/** @import { Time } from './time.js' */
+
 /** The time after which no further attempt begins. */
 export const REPEAT_MS = 10_000;
 
@@ -14,7 +16,7 @@ export const REPEAT_MS = 10_000;
  *
  * @template T
  * @param {() => Promise<T>} attempt must fail with another error once `signal` is aborted
- * @param {import('./time.js').Time} time
+ * @param {Time} time
  * @param {{ signal?: AbortSignal, withinMs?: number }} [options]
  * @returns {Promise<T>}
  */

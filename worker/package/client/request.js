@@ -7,9 +7,10 @@ import { keyOf, prefixed, rangeOf } from './keys.js';
 import { checkOptions } from './options.js';
 import { ttlField } from './ttl.js';
 
+/** @import { Data, DeleteOptions, GetOptions, PutOptions, Txn, ValueType } from '../index.js' */
+/** @import { Key } from './keys.js' */
+
 /**
- * @typedef {import('./keys.js').Key} Key
- * @typedef {import('../index.js').Data} Data
  * @typedef {'get' | 'put' | 'delete' | 'txn'} Method
  * @typedef {Record<string, any>} Request
  */
@@ -33,7 +34,7 @@ const COMPARED = {
  */
 const ARGUMENTS = { put: 3, get: 2, delete: 2, txn: 1 };
 
-/** @param {Key} namespace @param {Data} data @param {import('../index.js').GetOptions} [options] */
+/** @param {Key} namespace @param {Data} data @param {GetOptions} [options] */
 export function getRequest(namespace, data, options = {}) {
   const { key, range_end } = rangeOf(namespace, data, options);
   return {
@@ -57,7 +58,7 @@ export function getRequest(namespace, data, options = {}) {
  * @param {Key} namespace
  * @param {Data} data
  * @param {any} value
- * @param {import('../index.js').PutOptions & { as?: import('../index.js').ValueType<any> }} [options]
+ * @param {PutOptions & { as?: ValueType<any> }} [options]
  */
 export function putRequest(namespace, data, value, options = {}) {
   const hasValue = value !== undefined || !options.ignoreValue;
@@ -75,14 +76,14 @@ export function putRequest(namespace, data, value, options = {}) {
 /**
  * @param {Key} namespace
  * @param {Data} data
- * @param {import('../index.js').DeleteOptions} [options]
+ * @param {DeleteOptions} [options]
  */
 export function deleteRequest(namespace, data, options = {}) {
   const { key, range_end } = rangeOf(namespace, data, options);
   return { key, range_end, prev_kv: options.prevKv };
 }
 
-/** @param {Key} namespace @param {import('../index.js').Txn} given @returns {Request} */
+/** @param {Key} namespace @param {Txn} given @returns {Request} */
 export function txnRequest(namespace, given) {
   const txn = checkOptions('a transaction', given);
   return {

@@ -9,11 +9,9 @@ import { shown } from './options.js';
 import { leader } from './recipes.js';
 import { repeat } from './repeat.js';
 
-/**
- * @typedef {import('../index.js').Client} Client
- * @typedef {import('../index.js').CallOptions} CallOptions
- * @typedef {import('./time.js').Time} Time
- */
+/** @import { CallOptions, Client, Lock, LockOptions, ResumeOptions } from '../index.js' */
+/** @import { Parts } from './claim.js' */
+/** @import { Time } from './time.js' */
 
 /** @param {unknown} id */
 function checkId(id) {
@@ -40,7 +38,7 @@ async function renew(etcd, ID, { signal }, time) {
 /**
  * @param {Client} etcd
  * @param {string} id
- * @param {import('../index.js').ResumeOptions} options
+ * @param {ResumeOptions} options
  * @param {Time} time
  */
 export async function resumeLease(etcd, id, options, time) {
@@ -52,9 +50,9 @@ export async function resumeLease(etcd, id, options, time) {
 /**
  * Takes a lock as `lock` does, but does not renew it: it lasts until its lease ends.
  *
- * @param {import('./claim.js').Parts} parts
+ * @param {Parts} parts
  * @param {string} name
- * @param {import('../index.js').LockOptions} options
+ * @param {LockOptions} options
  * @param {boolean} waits if false, the result is null if the lock is not free
  */
 export async function acquire(parts, name, options, waits) {
@@ -110,7 +108,7 @@ export async function resumeLock(etcd, name, id, options, time) {
  * @param {{ key: string, revision: number }} queuedKey
  * @param {{ ID: string, TTL: unknown }} granted
  * @param {Time} time
- * @returns {import('../index.js').Lock}
+ * @returns {Lock}
  */
 function lockOf(etcd, { key, revision }, granted, time) {
   const lease = new Lease(etcd, time, granted);

@@ -9,7 +9,8 @@
 import { Code } from './error.js';
 import { linkSignals } from './signals.js';
 
-/** @typedef {import('../index.js').RetryOptions} RetryOptions */
+/** @import { RetryOptions } from '../index.js' */
+/** @import { Time } from './time.js' */
 
 const FIRST_MS = 20;
 const SHORT_OUTAGE_MS = 1000;
@@ -113,7 +114,7 @@ export class Retries {
   #hasWarned = false;
 
   /**
-   * @param {import('./time.js').Time} time
+   * @param {Time} time
    * @param {RetryOptions} options
    * @param {(isUp: boolean) => void} [onConnection]
    */

@@ -23,9 +23,13 @@ import { extendRequest } from './worker-requests.js';
 import { WriteQueue } from './write-queue.js';
 import { SOCKET, Write } from './write.js';
 
+/** @import { Method } from './request.js' */
+/** @import { Time } from './time.js' */
+/** @import { Transport } from './transport.js' */
+
 /**
  * @typedef {object} Call
- * @property {import('./request.js').Method} [method] set for a request as in request.js
+ * @property {Method} [method] set for a request as in request.js
  * @property {string} [path] set instead for a request in etcd's JSON
  * @property {any} request
  * @property {AbortSignal} [signal]
@@ -104,8 +108,8 @@ export class Session {
   #author;
 
   /**
-   * @param {import('./transport.js').Transport} transport
-   * @param {import('./time.js').Time} time
+   * @param {Transport} transport
+   * @param {Time} time
    * @param {AbortSignal} [ended] is aborted when the client switches to another user
    */
   constructor(transport, time, ended, isInteractive = false) {

@@ -13,8 +13,9 @@ import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
 import { exactValue } from './values.js';
 
-/** @typedef {import('../index.js').Client} Client */
-/** @typedef {import('../index.js').Operation} Operation */
+/** @import { CallOptions, Client, Data, Operation, StmPutOptions, ValueType } from '../index.js' */
+/** @import { Time } from './time.js' */
+
 /** @typedef {import('../index.js').KeyValue<Uint8Array>} KeyValue */
 
 /** One call of the function, with its reads and writes. */
@@ -29,7 +30,7 @@ class Attempt {
   #revision;
   /** @type {Map<string, { key: string, kv: Promise<KeyValue | undefined> }>} */
   #read = new Map();
-  /** @type {Map<string, { operation: Operation, value?: import('../index.js').Data }>} */
+  /** @type {Map<string, { operation: Operation, value?: Data }>} */
   #written = new Map();
   /**
    * Whether this attempt must be repeated, because its revision was compacted, or it has read a key
@@ -48,7 +49,7 @@ class Attempt {
 
   /**
    * @param {string} key
-   * @param {{ bytes?: boolean, as?: import('../index.js').ValueType<any> }} [given]
+   * @param {{ bytes?: boolean, as?: ValueType<any> }} [given]
    */
   async get(key, given = {}) {
     const options = checkOptions('a get in stm', given);
@@ -68,7 +69,7 @@ class Attempt {
   /**
    * @param {string} key
    * @param {any} value
-   * @param {import('../index.js').StmPutOptions<any>} [given]
+   * @param {StmPutOptions<any>} [given]
    */
   put(key, value, given = {}) {
     const { as, ...options } = checkOptions('a put in stm', given);
@@ -146,8 +147,8 @@ class Attempt {
  * @template T
  * @param {Client} etcd
  * @param {(tx: any) => T | Promise<T>} work
- * @param {import('../index.js').CallOptions} options
- * @param {import('./time.js').Time} time
+ * @param {CallOptions} options
+ * @param {Time} time
  * @param {() => void} checkAuthor throws if the changes would be written as another user
  * @returns {Promise<T>}
  */

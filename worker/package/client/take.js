@@ -3,10 +3,12 @@
 
 import { exactValue } from './values.js';
 
+/** @import { Client, Data, TakeOptions } from '../index.js' */
+
 /**
- * @param {import('../index.js').Client} etcd
- * @param {import('../index.js').Data} key
- * @param {import('../index.js').TakeOptions<boolean, any>} options
+ * @param {Client} etcd
+ * @param {Data} key
+ * @param {TakeOptions<boolean, any>} options
  */
 export async function take(etcd, key, options) {
   const { signal } = options;

@@ -13,6 +13,8 @@ import { isKind } from './error-kinds.js';
 import { shown } from './options.js';
 import { hadNoEffect } from './outcome.js';
 
+/** @import { Client, PutOptions } from '../index.js' */
+
 /**
  * A put or a transaction in etcd's JSON. A put has the field `ttl` until it gets its lease.
  *
@@ -33,7 +35,7 @@ export const WRITE = 'kvorum_write';
 /**
  * Checks the option, and returns it as a field of the request.
  *
- * @param {import('../index.js').PutOptions} options
+ * @param {PutOptions} options
  */
 export function ttlField({ ttl, lease, ignoreLease }) {
   if (ttl === undefined) return {};
@@ -52,7 +54,7 @@ export function ttlField({ ttl, lease, ignoreLease }) {
  * Grants a lease for each distinct `ttl` in the request, replaces each `ttl` by its lease, and
  * calls `send`. Afterwards it revokes the leases that were not used.
  *
- * @param {Pick<import('../index.js').Client, 'call'>} etcd
+ * @param {Pick<Client, 'call'>} etcd
  * @param {Request} request
  * @param {() => Promise<any>} send
  * @param {{ signal?: AbortSignal, isPipelined?: () => boolean }} options
@@ -98,7 +100,7 @@ export async function withLeases(etcd, request, send, { signal, isPipelined }, h
 }
 
 /**
- * @param {Pick<import('../index.js').Client, 'call'>} etcd
+ * @param {Pick<Client, 'call'>} etcd
  * @param {number} ttl
  * @param {() => Request[]} sharing the puts for which this lease may replace another
  * @param {AbortSignal} [signal]

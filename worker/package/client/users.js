@@ -13,7 +13,9 @@ import { Session } from './session.js';
 import { SocketTransport } from './socket-transport.js';
 import { REAL_TIME } from './time.js';
 
-/** @typedef {import('./transport.js').Transport} Transport */
+/** @import { User } from '../index.js' */
+/** @import { Secured } from './access.js' */
+/** @import { Transport } from './transport.js' */
 
 /**
  * The property of a client that holds its `Users`. The symbol is global, so that the modules for
@@ -51,7 +53,7 @@ export class Users {
   /**
    * @param {string | string[]} urls
    * @param {any} options
-   * @param {import('./access.js').Secured} [secured]
+   * @param {Secured} [secured]
    */
   constructor(urls, options, secured) {
     this.#access = accessTo(urls, options, secured);
@@ -69,7 +71,7 @@ export class Users {
     return this.session.transport.capabilities;
   }
 
-  /** @param {import('../index.js').User | null} user */
+  /** @param {User | null} user */
   set(user) {
     if (user === null) return this.#change(loggedOut(), undefined, true);
     try {

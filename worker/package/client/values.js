@@ -3,7 +3,9 @@
 import { BLOB_ADVICE, isBlob } from './blobs.js';
 import { toBytes, toText } from './bytes.js';
 
-/** @typedef {import('../index.js').KeyValue<any, any>} Pair */
+/** @import { Data, KeyValue, Watch } from '../index.js' */
+
+/** @typedef {KeyValue<any, any>} Pair */
 /** @typedef {import('../index.js').ValueType<any>} ValueType */
 
 /**
@@ -66,7 +68,7 @@ export function typed(kv, as) {
  * Converts the bytes of a value as the options specify, and throws if that would lose data. The
  * error has the original bytes, so that the caller can still recover them.
  *
- * @param {import('../index.js').Data} key
+ * @param {Data} key
  * @param {Uint8Array} bytes
  * @param {{ bytes?: boolean, as?: ValueType }} options
  */
@@ -113,7 +115,7 @@ export function typedAnswer(answer, as) {
 /**
  * Converts the values in the events of a watch to this type. Delete events have no value.
  *
- * @param {import('../index.js').Watch<any>} watch
+ * @param {Watch<any>} watch
  * @param {ValueType | undefined} as
  */
 export function typedWatch(watch, as) {

@@ -3,6 +3,8 @@
 
 import { REAL_TIME } from './time.js';
 
+/** @import { Stream } from './transport.js' */
+
 /**
  * The least interval at which a pause is renewed. A renewal shows the member that the reader is
  * still consuming events.
@@ -24,7 +26,7 @@ export class WatchPause {
    */
   #renewedAt;
 
-  /** @param {import('./transport.js').Stream} stream */
+  /** @param {Stream} stream */
   constructor(stream) {
     this.#stream = stream;
   }

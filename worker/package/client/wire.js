@@ -3,6 +3,8 @@
 
 import { toBytes, toText } from './bytes.js';
 
+/** @import { Key } from './keys.js' */
+
 const [VARINT, FIXED_64, LENGTH_DELIMITED] = [0, 1, 2];
 /**
  * The size of the buffer that messages share. Allocating one for each message would take longer
@@ -64,7 +66,7 @@ export class Writer {
     this.close(start);
   }
 
-  /** @param {number} field @param {import('./keys.js').Key} key */
+  /** @param {number} field @param {Key} key */
   key(field, key) {
     const start = this.open(field);
     this.#reserve(key.length);
@@ -98,7 +100,9 @@ export class Writer {
     this.#varint(at - 1, length);
   }
 
-  /** Returns the message, whose buffer may hold others too. The writer must not be used after this. */
+  /**
+   * Returns the message, whose buffer may hold others too. The writer must not be used after this.
+   */
   finish() {
     if (this.#buffer.length === POOL_BYTES) {
       pool = this.#buffer;

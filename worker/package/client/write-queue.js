@@ -9,8 +9,9 @@
 import { overlap } from './keys.js';
 import { RangeIndex } from './range-index.js';
 
+/** @import { Access } from './footprint.js' */
+
 /**
- * @typedef {import('./footprint.js').Access} Access
  * @typedef {{ entry: QueueEntry, previous: Link | undefined }} Link
  * @typedef {{ key: string, claims: number, last?: Link, comparers?: Set<QueueEntry> }} Slot
  * @typedef {{ slot: Slot, changes: boolean } & Link} Claim

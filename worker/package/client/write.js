@@ -6,6 +6,10 @@ import { unknownOutcome } from './outcome.js';
 import { REAL_TIME } from './time.js';
 import { QueueEntry } from './write-queue.js';
 
+/** @import { Footprint } from './footprint.js' */
+/** @import { Call } from './session.js' */
+/** @import { Time } from './time.js' */
+
 /**
  * The lane of a store's socket. Writes in it need no timeout here, because the socket has its own.
  */
@@ -76,9 +80,9 @@ export class Write extends QueueEntry {
   abort = () => this.fail(this.call.signal?.reason);
 
   /**
-   * @param {import('./footprint.js').Footprint} footprint
+   * @param {Footprint} footprint
    * @param {boolean} conflictsWithAll
-   * @param {import('./session.js').Call} call
+   * @param {Call} call
    * @param {number} madeAt
    */
   constructor(footprint, conflictsWithAll, call, madeAt) {
@@ -97,7 +101,7 @@ export class Write extends QueueEntry {
     return this.call.isIncrement ? 'increments' : this.footprint.hasPut ? 'puts' : 'deletions';
   }
 
-  /** @param {import('./time.js').Time} time */
+  /** @param {Time} time */
   recordStep(time) {
     this.steps += 1;
     this.steppedAt = time.now();
@@ -109,7 +113,7 @@ export class Write extends QueueEntry {
    * request that has ended.
    *
    * @param {Write} earlier
-   * @param {import('./time.js').Time} time
+   * @param {Time} time
    */
   async waitFor(earlier, time) {
     this.hasWaited = true;
@@ -140,7 +144,7 @@ export class Write extends QueueEntry {
    * that never advances its clock does not hang.
    *
    * @param {Write} earlier
-   * @param {import('./time.js').Time} time
+   * @param {Time} time
    * @param {number} ms
    */
   async #pause(earlier, time, ms) {

@@ -2,7 +2,7 @@
 // events of the members' clock: so they arrive in the same order in each run, and a test can delay
 // them. As with TCP, none is lost or reordered.
 
-/** @typedef {import('../client/time.js').MemberClock} MemberClock */
+/** @import { MemberClock } from '../client/time.js' */
 
 export class Channel {
   #delayMs = 0;
@@ -33,7 +33,11 @@ class Port {
   #channel;
   #clock;
   #other;
-  /** @type {Array<{ data: unknown, isDue: boolean }>} The messages to this end, in order. */
+  /**
+   * The messages to this end, in order.
+   *
+   * @type {Array<{ data: unknown, isDue: boolean }>}
+   */
   #inbox = [];
   /** @type {((event: { data: unknown }) => void) | undefined} */
   #onmessage;

@@ -6,7 +6,12 @@ import { partsOf } from './paths.js';
 /** @type {Set<{ key: string, closed: Promise<unknown> }>} */
 const closing = new Set();
 
-/** Lets `whenClosed` wait for a client, once it is closed. @param {{ close(): Promise<void> }} client @param {string} dir */
+/**
+ * Lets `whenClosed` wait for a client, once it is closed.
+ *
+ * @param {{ close(): Promise<void> }} client
+ * @param {string} dir
+ */
 export function trackClose(client, dir) {
   const close = client.close.bind(client);
   client.close = (...args) => {

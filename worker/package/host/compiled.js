@@ -1,10 +1,12 @@
 // Compiles the wasm module once for all clusters of a process or a page.
 
+/** @import { OpenOptions } from '../index.js' */
+
 /**
  * Returns a function that compiles the module given by the option `wasm`, and caches the result.
  *
  * @param {(location: string | undefined) => Promise<WebAssembly.Module>} load
- * @returns {(wasm?: import('../index.js').OpenOptions['wasm']) => Promise<WebAssembly.Module>}
+ * @returns {(wasm?: OpenOptions['wasm']) => Promise<WebAssembly.Module>}
  */
 export function compiledOnce(load) {
   /** @type {{ source: unknown, module: Promise<WebAssembly.Module> } | undefined} */

@@ -46,7 +46,10 @@ const BUSY_BYTES = 4096;
 const LATE_TICKS = 3;
 /** A late answer behind so many bytes is outdated: more data may have queued up meanwhile. */
 const BACKLOG_BYTES = 32 * 1024;
-/** A socket is replaced after so many ticks without a leader. The number doubles within these bounds. */
+/**
+ * A socket is replaced after so many ticks without a leader. The number doubles within these
+ * bounds.
+ */
 const [FIRST_TIMEOUT_TICKS, LAST_TIMEOUT_TICKS] = [15, 60];
 /** A start fails after so many ticks without a socket, … */
 const NO_SOCKET_TICKS = 8;
@@ -60,7 +63,11 @@ export class ContactState {
   socket = { isOpen: false };
   /** @type {Report | undefined} */
   report;
-  /** @type {number | undefined} The number of the probe that has to be in flight. */
+  /**
+   * The number of the probe that has to be in flight.
+   *
+   * @type {number | undefined}
+   */
   probe;
   #probes = 0;
   /** The ticks since the last probe began, and the bytes that have arrived in them. */

@@ -2,16 +2,17 @@
 
 import { closedError } from './guest-errors.js';
 
-/** @typedef {import('../client/copy.js').Contact} Contact */
+/** @import { Contact } from '../client/copy.js' */
+/** @import { StreamListener } from '../client/transport.js' */
 
 export class ContactStreams {
-  /** @type {Set<import('../client/transport.js').StreamListener>} */
+  /** @type {Set<StreamListener>} */
   #listeners = new Set();
   /** The last state that was emitted, in JSON. */
   #lastEmitted = '';
 
   /**
-   * @param {import('../client/transport.js').StreamListener} listener
+   * @param {StreamListener} listener
    * @param {Contact} contact the current state
    */
   open({ hear, lost }, contact) {

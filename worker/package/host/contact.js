@@ -6,12 +6,16 @@ import { REAL_TIME } from '../client/time.js';
 import { CloseCode } from '../generated/constants.js';
 import { ContactState } from './contact-state.js';
 
+/** @import { JoinProgress } from '../index.js' */
+/** @import { Report } from './contact-state.js' */
+/** @import { Host } from './host.js' */
+
 /**
  * @typedef {object} Status
  * @property {'connecting' | 'catching-up' | 'connected' | 'offline'} state
  * @property {boolean} [isInDoubt] set while a connected member checks that it still is
  * @property {boolean} [isLagging] set while a member that is catching up takes calls
- * @property {import('../index.js').JoinProgress} [progress]
+ * @property {JoinProgress} [progress]
  * @property {string} [cause] the error of calls while the member is not connected
  * @property {boolean} isAdmitted
  * @property {boolean} isLoaded whether the member has applied all that its files have committed
@@ -32,7 +36,11 @@ export class Contact {
   #emit;
   #timer;
   #machine = new ContactState();
-  /** @type {Set<number>} The calls of clients that have no answer. */
+  /**
+   * The calls of clients that have no answer.
+   *
+   * @type {Set<number>}
+   */
   #calls = new Set();
   /** What the member and the client have last been given. */
   #applied = { probe: 0, cause: '', status: '' };
@@ -42,7 +50,7 @@ export class Contact {
   #awakeAt = Date.now();
 
   /**
-   * @param {import('./host.js').Host} host
+   * @param {Host} host
    * @param {{ relay: string[], invitation?: string }} options
    * @param {(message: { type: 'contact', status: Status }) => void} emit
    */
@@ -62,7 +70,11 @@ export class Contact {
     this.#timer = REAL_TIME.setTimeout(tick, TICK_MS);
   }
 
-  /** Handles each message of the host. Returns true for an answer to a probe, which no client gets. @param {any} message */
+  /**
+   * Handles each message of the host. Returns true for an answer to a probe, which no client gets.
+   *
+   * @param {any} message
+   */
   takes({ type, report, session, id, code }) {
     if (type !== 'report' && session !== SESSION) {
       this.#calls.delete(id);
@@ -74,7 +86,11 @@ export class Contact {
     return type !== 'report';
   }
 
-  /** Handles each message of a client, to keep track of its calls. @param {{ type: string, id?: number }} message */
+  /**
+   * Handles each message of a client, to keep track of its calls.
+   *
+   * @param {{ type: string, id?: number }} message
+   */
   noteRequest({ type, id }) {
     if (type === 'ask') this.#wakeIfSlept();
     if (type === 'ask' && id) this.#calls.add(id);
@@ -89,7 +105,11 @@ export class Contact {
     this.#host.wakeSockets(isProbed);
   }
 
-  /** Asks the cluster to remove this member. @param {{ session: number, id: number }} call */
+  /**
+   * Asks the cluster to remove this member.
+   *
+   * @param {{ session: number, id: number }} call
+   */
   leave({ session, id }) {
     const request = JSON.stringify({ ID: `${this.#machine.report?.raft}` });
     this.#host.askAsHost(session, id, '/v3/cluster/member/remove', request);
@@ -140,7 +160,7 @@ export class Contact {
     }
   }
 
-  /** @param {import('./contact-state.js').Report} report @returns {Status} */
+  /** @param {Report} report @returns {Status} */
   #status({ raft, role, applied, commit, download }) {
     const { state, isHopeless, isTurnedAway } = this.#machine;
     const progress = download && {

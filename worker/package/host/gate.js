@@ -19,7 +19,9 @@ import { REAL_TIME } from '../client/time.js';
  * @typedef {{ mode: 'open' } | { mode: 'holding' | 'suspended' | 'draining' | 'closed' | 'ended', error: Error }} Position
  */
 
-/** A call's timeout, the same as that of a member for an answer. It restarts whenever data arrives. */
+/**
+ * A call's timeout, the same as that of a member for an answer. It restarts whenever data arrives.
+ */
 const WAIT_MS = 7000;
 const LONGEST_WAIT_MS = 60_000;
 
@@ -27,7 +29,11 @@ export class Gate {
   /** @type {Position} */
   #position = { mode: 'open' };
   #progressAt = -Infinity;
-  /** @type {Set<() => void>} For each waiting call, in their order, the function that checks it again. */
+  /**
+   * For each waiting call, in their order, the function that checks it again.
+   *
+   * @type {Set<() => void>}
+   */
   #waiters = new Set();
 
   /** @param {Position} position */

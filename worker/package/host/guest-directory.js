@@ -26,10 +26,18 @@ const DELETING = 'deleting-copy';
 /** The longest name of a file. */
 const NAME_CHARS = 255;
 
-/** These digits of a key are its checksum. @param {string} invitation */
+/**
+ * These digits of a key are its checksum.
+ *
+ * @param {string} invitation
+ */
 const usedName = (invitation) => `used-${invitation.slice(26, 32)}`;
 
-/** The name that a directory with these files records, and whether that member has begun. @param {string[]} names */
+/**
+ * The name that a directory with these files records, and whether that member has begun.
+ *
+ * @param {string[]} names
+ */
 function recordedIn(names) {
   const recorded = names.flatMap((file) => JOINED.exec(file)?.[1] ?? []);
   const begun = recorded.find((name) => names.includes(name));
@@ -58,7 +66,12 @@ export async function chooseName(files, dir, wanted) {
   return wanted ?? partsOfName(name).device;
 }
 
-/** The name of a new member with this invitation. @param {string} name @param {Address} address */
+/**
+ * The name of a new member with this invitation.
+ *
+ * @param {string} name
+ * @param {Address} address
+ */
 export const labelled = (name, { user }) =>
   user === undefined ? name : memberName(user, partsOfName(name).device);
 
@@ -72,7 +85,11 @@ export class GuestDirectory {
     this.#dir = dir;
   }
 
-  /** Returns the name of the member that has begun here. If there is none, records this one. @param {string} name */
+  /**
+   * Returns the name of the member that has begun here. If there is none, records this one.
+   *
+   * @param {string} name
+   */
   async claim(name) {
     const recorded = recordedIn(await this.#files.names(this.#dir));
     if (recorded.name !== undefined && recorded.hasBegun) return recorded.name;
@@ -81,7 +98,11 @@ export class GuestDirectory {
     return name;
   }
 
-  /** The address of the cluster, if the directory has a complete copy. @returns {Promise<Address | undefined>} */
+  /**
+   * The address of the cluster, if the directory has a complete copy.
+   *
+   * @returns {Promise<Address | undefined>}
+   */
   async copy() {
     const [name] = await this.#find(COPY);
     if (!name) return undefined;
@@ -99,13 +120,21 @@ export class GuestDirectory {
     await this.#files.mark(this.#dir, name);
   }
 
-  /** Whether an invitation is certainly not the one by which the member has joined. @param {string} invitation */
+  /**
+   * Whether an invitation is certainly not the one by which the member has joined.
+   *
+   * @param {string} invitation
+   */
   async isFresh(invitation) {
     const used = await this.#find(USED);
     return used.length > 0 && !used.includes(usedName(invitation));
   }
 
-  /** Records an invitation as the one that the member has used, unless the directory has one. @param {string} invitation */
+  /**
+   * Records an invitation as the one that the member has used, unless the directory has one.
+   *
+   * @param {string} invitation
+   */
   async presumeUsed(invitation) {
     if ((await this.#find(USED)).length === 0)
       await this.#files.mark(this.#dir, usedName(invitation));

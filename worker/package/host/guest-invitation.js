@@ -6,9 +6,12 @@ import { shown } from '../client/options.js';
 import { REAL_TIME } from '../client/time.js';
 import { invited } from './host.js';
 
-/** @typedef {import('./guest-directory.js').Address} Address */
+/** @import { OpenOptions } from '../index.js' */
+/** @import { Address } from './guest-directory.js' */
 
-/** The bounds of the back-off between requests for an invitation, and between attempts to rejoin. */
+/**
+ * The bounds of the back-off between requests for an invitation, and between attempts to rejoin.
+ */
 export const FIRST_PAUSE_MS = 1000;
 export const LAST_PAUSE_MS = 60_000;
 const LINK = /[#&?]join=/;
@@ -18,7 +21,7 @@ const LINK = /[#&?]join=/;
  * a growing time. The function may prompt the user, and a shared directory retries a failed start,
  * which would otherwise prompt again and again.
  *
- * @param {import('../index.js').OpenOptions['join']} join
+ * @param {OpenOptions['join']} join
  */
 export function paced(join, now = REAL_TIME.now) {
   if (typeof join !== 'function') return join;
@@ -38,7 +41,7 @@ export function paced(join, now = REAL_TIME.now) {
 }
 
 /**
- * @param {import('../index.js').OpenOptions['join']} join
+ * @param {OpenOptions['join']} join
  * @param {AbortSignal} [signal]
  * @returns {Promise<Address & { invitation: string }>}
  */

@@ -14,9 +14,12 @@ import { Code, EtcdError } from '../client/error.js';
 import { withOutcome } from '../client/outcome.js';
 import { UNINVITED, isRefusal, isRemoval } from './guest-errors.js';
 
+/** @import { Contact } from '../client/copy.js' */
+/** @import { Cluster } from './cluster.js' */
+/** @import { Status } from './contact.js' */
+/** @import { Position } from './gate.js' */
+
 /**
- * @typedef {import('./cluster.js').Cluster} Cluster
- * @typedef {import('./contact.js').Status} Status
  * @typedef {{ name: 'serving', cluster: Cluster } | { name: 'starting' | 'rejoining' | 'away' | 'ended', error: EtcdError }} Phase
  *   `error` is what calls fail with in that phase
  */
@@ -39,7 +42,7 @@ export const isTurnedAway = (status) => status?.state === 'offline' && status.is
  * @param {Status | undefined} status
  * @param {boolean} restarts whether a member that has crashed starts again, as it does where tabs
  *   share the directory
- * @returns {import('../client/copy.js').Contact}
+ * @returns {Contact}
  */
 export function contactOf(phase, status, restarts) {
   const { state = 'connecting', progress, isInDoubt, isLagging } = status ?? {};
@@ -60,7 +63,7 @@ export function contactOf(phase, status, restarts) {
  * @param {Phase} phase
  * @param {Status | undefined} status
  * @param {boolean} [servesOffline] the option `offline`
- * @returns {import('./gate.js').Position}
+ * @returns {Position}
  */
 export function gatePositionOf(phase, status, servesOffline) {
   if (phase.name !== 'serving') {

@@ -37,17 +37,18 @@ import { LEAVE } from './leave.js';
 import { errorOfEnded } from './starts.js';
 import { onWake } from './wake-events.js';
 
+/** @import { Transport } from '../client/transport.js' */
+/** @import { JoinOptions, OpenOptions } from '../index.js' */
+/** @import { Cluster } from './cluster.js' */
+/** @import { Status } from './contact.js' */
+/** @import { Address, Files } from './guest-directory.js' */
+/** @import { Phase } from './guest-phase.js' */
+
 export { paced } from './guest-invitation.js';
 
 /**
- * @typedef {import('../client/transport.js').Transport} Transport
- * @typedef {import('./cluster.js').Cluster} Cluster
- * @typedef {import('./guest-directory.js').Address} Address
- * @typedef {import('../index.js').JoinOptions} JoinOptions
- * @typedef {import('./guest-directory.js').Files & { hold(): () => void }} Platform
+ * @typedef {Files & { hold(): () => void }} Platform
  * @typedef {(name: string, options: object, ready: (cluster: Cluster) => Promise<void>) => Promise<Cluster>} Start
- * @typedef {import('./contact.js').Status} Status
- * @typedef {import('./guest-phase.js').Phase} Phase
  */
 
 /**
@@ -126,7 +127,7 @@ export class Guest {
 
   /**
    * @param {Platform} platform
-   * @param {import('../index.js').OpenOptions} options
+   * @param {OpenOptions} options
    * @param {string} name
    * @param {Start} start
    */

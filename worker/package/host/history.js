@@ -16,7 +16,11 @@ export function historyOf(history) {
   );
 }
 
-/** The length of a time such as `90s`, `5m`, `24h` or `7d`; 0 for anything else. @param {unknown} time */
+/**
+ * The length of a time such as `90s`, `5m`, `24h` or `7d`; 0 for anything else.
+ *
+ * @param {unknown} time
+ */
 export function milliseconds(time) {
   const [, count, unit] = String(time).match(/^(\d{1,6})([smhd])$/) ?? [];
   return unit ? Number(count) * UNIT_MS[unit] : 0;

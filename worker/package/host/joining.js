@@ -4,8 +4,9 @@ import { FUNCTION, SIGNAL } from '../client/option-types.js';
 import { checkOptions } from '../client/options.js';
 import { REAL_TIME } from '../client/time.js';
 
+/** @import { JoinOptions, JoinProgress, OpenOptions } from '../index.js' */
+
 /**
- * @typedef {import('../index.js').JoinProgress} JoinProgress
  * @typedef {{ type: 'progress', download?: JoinProgress }} ProgressMessage
  * @typedef {{ last: bigint, download?: { received: bigint, total: bigint } }} Report
  */
@@ -31,8 +32,8 @@ export function progressTeller(emit) {
 }
 
 /**
- * @param {import('../index.js').OpenOptions} options
- * @returns {import('../index.js').JoinOptions} the option `joining`, if the member joins
+ * @param {OpenOptions} options
+ * @returns {JoinOptions} the option `joining`, if the member joins
  */
 export function joinOptions({ join, joining }) {
   if (!join || !joining) return {};
@@ -45,7 +46,7 @@ export function joinOptions({ join, joining }) {
  * Repeats an attempt until it succeeds. It ends the members if the caller cancels.
  *
  * @param {{ onprogress?: (message: ProgressMessage) => void, close(): Promise<void> }} cluster
- * @param {import('../index.js').JoinOptions} options
+ * @param {JoinOptions} options
  * @param {(signal: AbortSignal, hasStalled: () => boolean) => Promise<boolean>} attempt
  */
 export async function untilServed(cluster, { signal, onProgress }, attempt, now = REAL_TIME.now) {

@@ -2,6 +2,9 @@
 
 import { taking } from '../client/arguments.js';
 
+/** @import { Transport } from '../client/transport.js' */
+/** @import { Client } from '../index.js' */
+
 /** The path of the call by which a guest leaves. */
 export const LEAVE = 'leave';
 
@@ -11,8 +14,8 @@ const leavers = new WeakMap();
 /**
  * Lets `leave` take this client.
  *
- * @param {Pick<import('../index.js').Client, 'close' | 'namespace'>} client
- * @param {import('../client/transport.js').Transport & { onleft?: () => Promise<void> }} transport a guest, or a shared directory
+ * @param {Pick<Client, 'close' | 'namespace'>} client
+ * @param {Transport & { onleft?: () => Promise<void> }} transport a guest, or a shared directory
  * @param {() => unknown} endOtherTabs which would join again
  */
 export function allowLeaving(client, transport, endOtherTabs) {

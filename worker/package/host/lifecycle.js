@@ -1,13 +1,14 @@
 // Starts and ends the member of a `Host`, in the same way on all platforms.
 
-/** @typedef {import('./host.js').Host} Host */
+/** @import { Exports } from '../generated/kvorum_worker.js' */
+/** @import { Host } from './host.js' */
 
 /**
  * Starts the member of a host. Without a sidecar it runs, or has thrown, when this returns. With
  * one, it may first restore an archive, and the result is a promise.
  *
  * @param {Host} host
- * @param {import('../generated/kvorum_worker.js').Exports} wasm the instance that the host has
+ * @param {Exports} wasm the instance that the host has
  * @param {object} [files] the member's directory; without it the data is in memory
  * @param {object} [sidecar] follows another cluster, or writes an archive
  */

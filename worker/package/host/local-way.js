@@ -1,7 +1,7 @@
 // The transport of `open`. It wraps the transport to the members, and adds the capabilities that
 // follow from the options.
 
-/** @typedef {import('../client/transport.js').Transport} Transport */
+/** @import { Transport } from '../client/transport.js' */
 
 /** @implements {Transport} */
 export class LocalWay {

@@ -3,18 +3,22 @@
 
 import { nextTurn } from '../client/time.js';
 
+/** @import { MemberClock } from '../client/time.js' */
+
 /** The longest time for which a streak (consecutive microtasks) may block the event loop. */
 const MAX_STREAK_MS = 10;
 /** The most microtasks in a row, because the time stands still in workerd and on a test's clock. */
 export const MAX_STREAK = 32;
-/** A streak of up to this length never yields, so that a slow machine does not reorder single calls. */
+/**
+ * A streak of up to this length never yields, so that a slow machine does not reorder single calls.
+ */
 export const MIN_STREAK = 4;
 
 /**
  * Returns a function like `queueMicrotask`, which uses an event of the clock instead once its
  * microtasks have held up the event loop for too long.
  *
- * @param {Pick<import('../client/time.js').MemberClock, 'now' | 'soon'>} clock
+ * @param {Pick<MemberClock, 'now' | 'soon'>} clock
  * @returns {(then: () => void) => void}
  */
 export function yieldingMicrotasks(clock) {
@@ -31,7 +35,11 @@ export function yieldingMicrotasks(clock) {
   };
 }
 
-/** Node's `queueMicrotask` makes an `AsyncResource` for each call. @param {() => void} then */
+/**
+ * Node's `queueMicrotask` makes an `AsyncResource` for each call.
+ *
+ * @param {() => void} then
+ */
 export function microtask(then) {
   Promise.resolve().then(then);
 }

@@ -23,6 +23,16 @@ import { MEMBER } from './replace.js';
 import { restoreDirectory } from './restore-directory.js';
 import { snapshot } from './snapshot.js';
 
+/** @import { Client } from '../client/client.js' */
+/** @import { Transport } from '../client/transport.js' */
+/**
+ * @import {
+ *   CallOptions, ExportOptions, OpenStoreOptions, RestoreStoreOptions
+ * } from '../index.js'
+ */
+/** @import { Steps } from './replace.js' */
+/** @import { Order } from './restore.js' */
+
 /**
  * @typedef {object} Platform see also host/open.js
  * @property {ReturnType<typeof import('./compiled.js').compiledOnce>} module
@@ -32,9 +42,9 @@ import { snapshot } from './snapshot.js';
  * @property {(dir: string, name: string) => Promise<unknown>} remove
  * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] runs
  *   `work` while no other tab can open the directory
- * @property {import('./replace.js').Steps} replacing
+ * @property {Steps} replacing
  * @property {(backup: any) => Promise<Blob>} [download]
- * @property {(order: import('./restore.js').Order, backup: any, thread?: string | URL) => Promise<void>} restore
+ * @property {(order: Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
 const OPTIONS = {
@@ -75,7 +85,7 @@ export const storeOpener = (platform) =>
   taking(
     'openStore',
     1,
-    /** @param {import('../index.js').OpenStoreOptions} asked */
+    /** @param {OpenStoreOptions} asked */
     async function openStore(asked) {
       const options = checkOptions('openStore', asked, OPTIONS);
       const { history, compactWhenFull = true, sidecarWasm, ...others } = options;
@@ -84,13 +94,13 @@ export const storeOpener = (platform) =>
       const limits = { ...STORE, compactWhenFull, watchedBytes: WATCHED_BYTES, ...retention };
       const loadSidecar = async () => instantiate(await platform.sidecarModule(sidecarWasm));
       /**
-       * @param {import('../client/client.js').Client} etcd
-       * @param {import('../client/transport.js').Transport} transport
+       * @param {Client} etcd
+       * @param {Transport} transport
        */
       const methods = (etcd, transport) =>
         limitArguments(
           {
-            /** @param {import('../index.js').CallOptions} [given] */
+            /** @param {CallOptions} [given] */
             async backup(given) {
               const signal = signalOfFile('backup', given);
               const pieces = blobsOf(
@@ -102,7 +112,7 @@ export const storeOpener = (platform) =>
               });
               return streamOf(prepend(first, pieces), pieces, signal);
             },
-            /** @param {import('../index.js').ExportOptions} [given] */
+            /** @param {ExportOptions} [given] */
             async export(given) {
               const { Checksum } = await abortable(loadSidecar(), signalOfFile('export', given));
               return exportOf(etcd, NAME, new Checksum(), given, EXPORT_PAGE_KEYS);
@@ -123,7 +133,7 @@ export const storeRestorer = (platform) =>
   taking(
     'restoreStore',
     1,
-    /** @param {import('../index.js').RestoreStoreOptions} asked */
+    /** @param {RestoreStoreOptions} asked */
     async function restoreStore(asked) {
       const options = checkOptions('restoreStore', asked, RESTORE_OPTIONS);
       const { dir, backup } = options;

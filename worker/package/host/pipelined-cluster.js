@@ -4,6 +4,8 @@
 
 import { Cluster } from './cluster.js';
 
+/** @import { Capabilities, Transport } from '../client/transport.js' */
+
 /**
  * What may be in flight before puts wait again. A member that has ceased to lead forwards them one
  * at a time, and has to finish before they time out.
@@ -21,14 +23,14 @@ export class PipelinedCluster extends Cluster {
     this.#members = members;
   }
 
-  /** @returns {import('../client/transport.js').Capabilities & { takesProtobuf: boolean }} */
+  /** @returns {Capabilities & { takesProtobuf: boolean }} */
   get capabilities() {
     if (this.#calls >= WINDOW_CALLS || this.#bytes >= WINDOW_BYTES) return super.capabilities;
     const putLane = `puts at member ${this.#members.indexOf(this.asked)}`;
     return { takesProtobuf: super.capabilities.takesProtobuf, order: 'puts', putLane };
   }
 
-  /** @type {import('../client/transport.js').Transport['call']} */
+  /** @type {Transport['call']} */
   call(path, request, signal, token, write) {
     const answer = super.call(path, request, signal, token);
     if (!write) return answer;

@@ -4,7 +4,12 @@
 import { REAL_TIME } from '../client/time.js';
 import { microtask } from './microtasks.js';
 
-/** For this long after an event, syncs run without one. Then the caller's timers and sockets go first. */
+/** @import { MemberClock } from '../client/time.js' */
+
+/**
+ * For this long after an event, syncs run without one. Then the caller's timers and sockets go
+ * first.
+ */
 const PROMPT_MS = 1;
 /** The most syncs after one event, because the time stands still in workerd and in some tests. */
 export const PROMPT_SYNCS = 32;
@@ -12,7 +17,7 @@ export const PROMPT_SYNCS = 32;
 /**
  * Returns a host's clock whose syncs are microtasks, as long as that does not hold up the event loop.
  *
- * @param {import('../client/time.js').MemberClock} clock
+ * @param {MemberClock} clock
  * @param {() => number} realNow
  */
 export function withPromptSyncs(clock, realNow = REAL_TIME.now) {

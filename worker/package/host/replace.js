@@ -10,8 +10,9 @@
 import { Code, EtcdError } from '../client/error.js';
 import { RESTORING } from './unused-directory.js';
 
+/** @import { Platform } from './open-store.js' */
+
 /**
- * @typedef {import('./open-store.js').Platform} Platform
  * @typedef {() => Promise<void>} Work
  *
  * @typedef {object} Steps those that differ between platforms; each is durable when it resolves
@@ -105,7 +106,12 @@ async function completeAlone(platform, dir) {
   await platform.replacing.whileAlone(dir, `${dir}/${MEMBER}`, () => complete(platform, dir));
 }
 
-/** Moves the restored files into place. Each step may be repeated after a crash. @param {Platform} platform @param {string} dir */
+/**
+ * Moves the restored files into place. Each step may be repeated after a crash.
+ *
+ * @param {Platform} platform
+ * @param {string} dir
+ */
 async function complete(platform, dir) {
   const { replacing } = platform;
   const member = `${dir}/${MEMBER}`;
@@ -127,7 +133,12 @@ async function complete(platform, dir) {
   }
 }
 
-/** Removes the staging folder. If that fails, the next open removes it. @param {Platform} platform @param {string} dir */
+/**
+ * Removes the staging folder. If that fails, the next open removes it.
+ *
+ * @param {Platform} platform
+ * @param {string} dir
+ */
 async function removeStaging(platform, dir) {
   if (!isCommitted(await platform.names(dir))) await platform.remove(dir, STAGING).catch(() => {});
 }

@@ -27,10 +27,13 @@ import { MEMBER, ONE_MEMBER, recoverReplacement, replace } from './replace.js';
 import { notNew } from './restore.js';
 import { RESTORING, isMark } from './unused-directory.js';
 
+/** @import { RestoreStoreOptions } from '../index.js' */
+/** @import { Platform } from './open-store.js' */
+
 /**
- * @param {import('./open-store.js').Platform} platform
+ * @param {Platform} platform
  * @param {object} member the options of the store's member
- * @param {import('../index.js').RestoreStoreOptions} options
+ * @param {RestoreStoreOptions} options
  */
 export async function restoreDirectory(
   platform,

@@ -8,6 +8,8 @@ import { RESTORED_FILE } from '../generated/constants.js';
 import { instantiate as instantiateSidecar } from '../generated/kvorum_sidecar.js';
 import { instantiate } from '../generated/kvorum_worker.js';
 
+/** @import { BackupFile } from '../client/backup-file.js' */
+
 /**
  * @typedef {object} Order
  * @property {string} dir the member's directory
@@ -27,7 +29,7 @@ export const notNew = (dir) =>
 /**
  * @param {{ remove(name: string): void, names(): string[], close(): unknown }} files are closed at the end
  * @param {Order} order
- * @param {() => Promise<import('../client/backup-file.js').BackupFile>} openBackup
+ * @param {() => Promise<BackupFile>} openBackup
  */
 export async function restoreInto(files, { dir, options, module, sidecar }, openBackup) {
   try {

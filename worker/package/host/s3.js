@@ -5,7 +5,11 @@ const REQUEST_TIMEOUT_MS = 120_000;
 /** The number of names after which a listing of objects may stop: `LIST_PAGE` of the sidecar. */
 const LIST_PAGE = 1000;
 
-/** Marks an error as one after which the sidecar repeats the request. @param {Error} error */
+/**
+ * Marks an error as one after which the sidecar repeats the request.
+ *
+ * @param {Error} error
+ */
 const transient = (error) => Object.assign(error, { name: 'TransientError' });
 
 /**
@@ -49,7 +53,11 @@ async function hmac(secret, text) {
   return crypto.subtle.sign('HMAC', key, utf8(text));
 }
 
-/** Escapes all characters that RFC 3986 reserves, as signatures require. @param {string} text */
+/**
+ * Escapes all characters that RFC 3986 reserves, as signatures require.
+ *
+ * @param {string} text
+ */
 const escaped = (text) =>
   encodeURIComponent(text).replace(
     /[!'()*]/g,
@@ -59,7 +67,12 @@ const escaped = (text) =>
 /** @type {Record<string, string>} */
 const ENTITIES = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
-/** The texts of all XML elements with this name. @param {string} xml @param {string} name */
+/**
+ * The texts of all XML elements with this name.
+ *
+ * @param {string} xml
+ * @param {string} name
+ */
 const elements = (xml, name) =>
   [...xml.matchAll(new RegExp(`<${name}>([^<]*)</`, 'g'))].map(([, text]) =>
     text.replace(/&(#?)(\w+);/g, (_, isNumber, entity) =>

@@ -36,7 +36,9 @@ export class SocketState {
   #random;
   #pauseMs = PAUSE_MIN_MS;
   #attemptMs = ATTEMPT_MIN_MS;
-  /** How late a keepalive may be during a check. It doubles while sockets keep failing their checks. */
+  /**
+   * How late a keepalive may be during a check. It doubles while sockets keep failing their checks.
+   */
   #lateMs = CHECK_MS;
   #handshakeMs = 0;
   #beganAt = 0;

@@ -32,14 +32,22 @@ export async function beginInDirectory(members, begin) {
   throw failure.reason;
 }
 
-/** The error for a start that has failed, or has ended in a halt. @param {string} reason */
+/**
+ * The error for a start that has failed, or has ended in a halt.
+ *
+ * @param {string} reason
+ */
 export function startError(reason, kind = kindOfText(reason)) {
   if (!kind) return new Error(reason);
   const code = kind === 'MemberRemoved' ? Code.Aborted : Code.FailedPrecondition;
   return new EtcdError(code, reason, { kind });
 }
 
-/** The error of calls to members that have ended. @param {string} reason */
+/**
+ * The error of calls to members that have ended.
+ *
+ * @param {string} reason
+ */
 export const errorOfEnded = (reason) =>
   new EtcdError(
     kindOfText(reason, Code.DataLoss) === 'DirectoryLost' ? Code.DataLoss : Code.Aborted,

@@ -1,7 +1,10 @@
 // `open({ dir })` keeps each member in a folder of `dir`, and records their number in a file
 // `members-N`. A directory without that file must not have data that a new cluster would ignore.
 
-/** The beginning of the files by which `restoreStore` keeps a directory from opening as an empty store. */
+/**
+ * The beginning of the files by which `restoreStore` keeps a directory from opening as an empty
+ * store.
+ */
 export const RESTORING = 'restoring';
 export const isMark = (/** @type {string} */ name) => /^restoring-[\da-f-]{36}$/.test(name);
 /** The files of `kvorum server`, of a restore, and of etcd. */

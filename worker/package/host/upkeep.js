@@ -3,9 +3,13 @@
 
 import { ENDS_WITH_KEYS } from '../client/ttl.js';
 
+/** @import { Host } from './host.js' */
+
 /** Timers stand still while a device sleeps, so the wall clock is read at least this often. */
 const ALARM_CHECK_MS = 1000;
-/** Watches get a progress event after this time, or once the store's size has changed by this much. */
+/**
+ * Watches get a progress event after this time, or once the store's size has changed by this much.
+ */
 const [PROGRESS_MS, PROGRESS_BYTES] = [250, 256 * 1024];
 const [GRANT, WATCH] = ['/v3/lease/grant', '/v3/watch'];
 
@@ -13,17 +17,25 @@ export class Upkeep {
   #host;
   /** @type {Record<'alarm' | 'progress', any>} */
   #timers = { alarm: undefined, progress: undefined };
-  /** @type {Map<number, string | undefined>} The token of each watch's session. */
+  /**
+   * The token of each watch's session.
+   *
+   * @type {Map<number, string | undefined>}
+   */
   #watches = new Map();
   #storeBytes = 0;
   #unreportedBytes = 0;
 
-  /** @param {import('./host.js').Host} host */
+  /** @param {Host} host */
   constructor(host) {
     this.#host = host;
   }
 
-  /** Returns a client's message as the member takes it. @param {any} message */
+  /**
+   * Returns a client's message as the member takes it.
+   *
+   * @param {any} message
+   */
   admit(message) {
     const { type, session, path, request, token } = message;
     if (type === 'end') this.#watches.delete(session);
@@ -33,7 +45,11 @@ export class Upkeep {
     return endsWithKeys ? { ...message, path: `${GRANT}?ends-with-keys` } : message;
   }
 
-  /** Handles a message of the host. @param {any} message */
+  /**
+   * Handles a message of the host.
+   *
+   * @param {any} message
+   */
   hear({ type, at, session, code }) {
     if (type === 'alarm') this.#setAlarm(at);
     if (type !== 'answer') return;

@@ -2,7 +2,12 @@
 
 /// <reference lib="dom" />
 
-/** Calls `wake` after each such event, until the signal is aborted. @param {() => void} wake @param {AbortSignal} signal */
+/**
+ * Calls `wake` after each such event, until the signal is aborted.
+ *
+ * @param {() => void} wake
+ * @param {AbortSignal} signal
+ */
 export function onWake(wake, signal) {
   const { document } = globalThis;
   if (!document?.defaultView) return;

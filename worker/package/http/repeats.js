@@ -4,7 +4,7 @@
 import { Code } from '../client/error.js';
 import { WRITES, splitId } from '../client/request-id.js';
 
-/** @typedef {import('./json.js').Answer} Answer */
+/** @import { Answer } from './json.js' */
 
 const KEPT_MS = 60_000;
 /** The characters of all answers together, and those of one answer. */
@@ -16,7 +16,12 @@ const LOST = {
   text: 'kvorum: this request was made already, and its answer was lost',
 };
 
-/** FNV-1a. It tells two requests with one ID apart, and needs no strength: a caller harms only itself. @param {string} text */
+/**
+ * FNV-1a. It tells two requests with one ID apart, and needs no strength: a caller harms only
+ * itself.
+ *
+ * @param {string} text
+ */
 export function checksum(text) {
   let sum = 0x811c9dc5;
   for (let at = 0; at < text.length; at += 1)
@@ -26,7 +31,11 @@ export function checksum(text) {
 
 /** The answers to recent writes. */
 export class KeptAnswers {
-  /** @type {Map<string, { answer: Answer, size: number, at: number }>} The oldest first. */
+  /**
+   * The oldest first.
+   *
+   * @type {Map<string, { answer: Answer, size: number, at: number }>}
+   */
   #entries = new Map();
   #size = 0;
 

@@ -33,7 +33,11 @@ const UNSPOOFABLE_HOST = /^([\d.]+|\[.*\]|(.+\.)?localhost)$/;
 
 export const OTHER_ORIGIN = 'etcdserver: permission denied: pages of other origins need a token';
 
-/** Whether a web page of another origin has sent a request. @param {Request} request */
+/**
+ * Whether a web page of another origin has sent a request.
+ *
+ * @param {Request} request
+ */
 export const isFromOtherOrigin = ({ headers, url }) =>
   ![null, new URL(url).origin].includes(headers.get('Origin'));
 

@@ -16,6 +16,8 @@ import { URL } from 'node:url';
 import { Rewriter } from './frames.js';
 import { NODE_TIMERS } from './timers.js';
 
+/** @import { Socket } from 'node:net' */
+
 /**
  * The longest wait for the first request: only Node answers the client's pings and settings. After
  * it, the connection is served by the rewriting stream, which suits all requests.
@@ -23,8 +25,6 @@ import { NODE_TIMERS } from './timers.js';
 const WAIT_MS = 1000;
 /** The most bytes that are held back during that wait. */
 const HELD_BYTES = 256 * 1024;
-
-/** @typedef {import('node:net').Socket} Socket */
 
 /**
  * Calls `serve` with the connection for Node's HTTP/2 server.

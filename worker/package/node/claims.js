@@ -22,6 +22,8 @@ import { join } from 'node:path';
 import { builtin } from './builtin.js';
 import { randomName } from './file-lock.js';
 
+/** @import { Server } from 'node:net' */
+
 const IS_LINUX = process.platform === 'linux';
 /** The types, as `statfs` has them, of file systems that only one kernel uses at a time. */
 const LOCAL = {
@@ -145,7 +147,7 @@ async function stateOf(path, address, name, place) {
 
 /**
  * @param {string} path
- * @returns {Promise<import('node:net').Server>}
+ * @returns {Promise<Server>}
  */
 const listen = (path) =>
   new Promise((resolve, reject) => {

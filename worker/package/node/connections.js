@@ -7,7 +7,11 @@ import { readFileSync } from 'node:fs';
 
 import { WATCH_QUEUE_BYTES } from '../generated/constants.js';
 
-/** TCP's keepalive detects a client that has disappeared, and is answered for one that is paused. */
+/** @import { Writable } from 'node:stream' */
+
+/**
+ * TCP's keepalive detects a client that has disappeared, and is answered for one that is paused.
+ */
 export const TCP = { keepAlive: true, keepAliveInitialDelay: 30_000, noDelay: true };
 export const HTTP1 = {
   keepAliveTimeout: 0,
@@ -44,7 +48,7 @@ export function maxConnections() {
  * Returns a function that writes the events of a watch stream. The stream is paused at its member
  * while too many wait for the client.
  *
- * @param {import('node:stream').Writable} output
+ * @param {Writable} output
  * @param {(isPaused: boolean) => void} pause
  */
 export function eventWriter(output, pause) {

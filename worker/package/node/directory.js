@@ -5,7 +5,11 @@
 import { link, mkdir, open, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 
-/** Returns a catch handler that ignores errors with these codes. @param {string[]} codes */
+/**
+ * Returns a catch handler that ignores errors with these codes.
+ *
+ * @param {string[]} codes
+ */
 const ignoring =
   (...codes) =>
   (/** @type {NodeJS.ErrnoException} */ error) => {

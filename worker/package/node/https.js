@@ -4,11 +4,13 @@
 
 import { builtin } from './builtin.js';
 
+/** @import { AgentOptions } from 'node:https' */
+
 // The idle time after which a connection is closed, as in Node's own `fetch`.
 const IDLE_MS = 4000;
 
 /**
- * @param {import('node:https').AgentOptions} certificates
+ * @param {AgentOptions} certificates
  * @returns {typeof fetch}
  */
 export function secured(certificates) {

@@ -10,10 +10,15 @@ import { MEMBER } from '../host/replace.js';
 import { syncDirectory } from './files.mjs';
 import { isLockFile, own } from './owner.js';
 
-/** In the member's folder. A lock in the staging folder would be deleted with it, and so have two owners. */
+/** @import { Steps } from '../host/replace.js' */
+
+/**
+ * In the member's folder. A lock in the staging folder would be deleted with it, and so have two
+ * owners.
+ */
 const STAGING_LOCK = 'lock.replacement';
 
-/** @type {import('../host/replace.js').Steps} */
+/** @type {Steps} */
 export const replacing = {
   async tryLock(staging) {
     let release;

@@ -9,10 +9,13 @@ import { join } from 'node:path';
 import { restoreInto } from '../host/restore.js';
 import { NodeFiles } from './files.mjs';
 
-/** @param {import('../host/restore.js').Order} order @param {any} backup */
+/** @import { FileHandle } from 'node:fs/promises' */
+/** @import { Order } from '../host/restore.js' */
+
+/** @param {Order} order @param {any} backup */
 export async function restore(order, backup) {
   const path = join(order.dir, 'incoming-backup');
-  /** @type {import('node:fs/promises').FileHandle | undefined} */
+  /** @type {FileHandle | undefined} */
   let copy;
   await restoreInto(await NodeFiles.open(order.dir), order, async () => {
     const { fd } = (copy = await open(path, 'w+', 0o600));

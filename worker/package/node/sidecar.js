@@ -13,13 +13,17 @@ import { Directory } from './directory.js';
 import { secured } from './https.js';
 import { loadSidecar } from './parts.js';
 
-/** The memory for the keys of a prefix that is followed. A wasm module has at most 4 GiB of memory. */
+/** @import { ArchiveOptions, FollowOptions, OpenOptions } from '../index.js' */
+
+/**
+ * The memory for the keys of a prefix that is followed. A wasm module has at most 4 GiB of memory.
+ */
 const MEMORY_BYTES = 1024 ** 3;
 
 /**
  * Returns the sidecar, or undefined if neither option is set.
  *
- * @param {import('../index.js').OpenOptions} options
+ * @param {OpenOptions} options
  */
 export async function openSidecar({ follow, archive }) {
   if (!follow && !archive) return undefined;
@@ -31,7 +35,7 @@ export async function openSidecar({ follow, archive }) {
   );
 }
 
-/** @param {import('../index.js').FollowOptions} options */
+/** @param {FollowOptions} options */
 function followOptions(options) {
   const types = { ...LOGIN, ...CERTIFICATE_OPTIONS, url: either(ADDRESS, LIST), prefix: TEXT };
   const { url, prefix, ...access } = checkOptions('follow', options, types);
@@ -48,7 +52,7 @@ function followOptions(options) {
   };
 }
 
-/** @param {import('../index.js').ArchiveOptions} given */
+/** @param {ArchiveOptions} given */
 function archiveOptions(given) {
   const options = checkOptions('archive', given, {
     url: CHECKED_LATER,
@@ -76,7 +80,11 @@ function archiveOptions(given) {
   };
 }
 
-/** Formats an option like the value of a command-line flag. @param {unknown} value */
+/**
+ * Formats an option like the value of a command-line flag.
+ *
+ * @param {unknown} value
+ */
 function textOf(value) {
   if (value instanceof Date) return value.toISOString();
   return value?.toString();

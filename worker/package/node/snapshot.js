@@ -7,11 +7,14 @@ import { once } from 'node:events';
 import { snapshot } from '../host/snapshot.js';
 import { loadSidecar } from './parts.js';
 
+/** @import { Writable } from 'node:stream' */
+/** @import { Cluster } from '../host/cluster.js' */
+
 /**
  * Calls `write` with each answer of `Snapshot`, and waits while `output` is full.
  *
- * @param {Pick<import('../host/cluster.js').Cluster, 'call'>} cluster
- * @param {{ format: 'protobuf' | 'json', output: import('node:stream').Writable, signal: AbortSignal, token?: string }} client
+ * @param {Pick<Cluster, 'call'>} cluster
+ * @param {{ format: 'protobuf' | 'json', output: Writable, signal: AbortSignal, token?: string }} client
  * @param {(answer: string | Uint8Array) => void} write
  */
 export async function sendSnapshot(cluster, { format, output, signal, token }, write) {

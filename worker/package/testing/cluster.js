@@ -14,7 +14,9 @@ import { Connection } from './connection.js';
 import { noLeaseId } from './refusals.js';
 import { encodeState } from './state.js';
 
-/** @typedef {import('../testing.js').TestCluster} Shown */
+/** @import { ClusterOptions, TestCluster as Shown } from '../testing.js' */
+/** @import { Line } from './line.js' */
+/** @import { Members } from './members.js' */
 
 // A longer delay is as good as a cut.
 const DELAY_MAX_MS = 60_000;
@@ -22,15 +24,23 @@ const DELAY_MAX_MS = 60_000;
 export class TestCluster {
   #members;
   #options;
-  /** @type {Map<unknown, import('./line.js').Line>} The line of each client in this process. */
+  /**
+   * The line of each client in this process.
+   *
+   * @type {Map<unknown, Line>}
+   */
   #clients = new Map();
   #clientCount = 0;
-  /** @type {Promise<unknown>} The fault that was asked for last. */
+  /**
+   * The fault that was asked for last.
+   *
+   * @type {Promise<unknown>}
+   */
   #last = Promise.resolve();
 
   /**
-   * @param {import('./members.js').Members} members which have started
-   * @param {import('../testing.js').ClusterOptions} options
+   * @param {Members} members which have started
+   * @param {ClusterOptions} options
    */
   constructor(members, options) {
     this.#members = members;
@@ -251,7 +261,7 @@ export class TestCluster {
     );
   }
 
-  /** @type {import('./members.js').Members['cause']} */
+  /** @type {Members['cause']} */
   #cause(words, options) {
     return this.#inTurn(() => this.#members.cause(words, options));
   }
@@ -289,7 +299,11 @@ function checkedName(name) {
   throw new TypeError(`the name of a client is one word, and not ${shown(name)}`);
 }
 
-/** The word for a lease or its id. Only a string may have two readings. @param {any} lease */
+/**
+ * The word for a lease or its id. Only a string may have two readings.
+ *
+ * @param {any} lease
+ */
 function leaseWord(lease) {
   const id = lease?.id ?? lease;
   if (typeof lease === 'string' && /^\S+$/.test(lease)) return lease;

@@ -5,8 +5,10 @@ import { Code, EtcdError } from '../client/error.js';
 import { isRepeatable, stalled } from '../client/stalls.js';
 import { holdProcess } from '../client/time.js';
 
-/** @typedef {import('../client/transport.js').Transport} Transport */
-/** @typedef {import('./member.js').Member} Member */
+/** @import { Transport } from '../client/transport.js' */
+/** @import { Line } from './line.js' */
+/** @import { Member } from './member.js' */
+/** @import { Members } from './members.js' */
 
 const CLOSED = 'this client is closed';
 
@@ -16,7 +18,11 @@ export class Connection {
   #line;
   #pick;
   #onClose;
-  /** @type {Set<() => void>} For each call and stream, the function that ends it. */
+  /**
+   * For each call and stream, the function that ends it.
+   *
+   * @type {Set<() => void>}
+   */
   #open = new Set();
   #onStall;
   #isClosed = false;
@@ -25,10 +31,10 @@ export class Connection {
   #release;
 
   /**
-   * @param {import('./line.js').Line} line
+   * @param {Line} line
    * @param {() => Member} pick chooses the member for a call or a stream
    * @param {() => void} onClose
-   * @param {import('./members.js').Members['onStall']} [onStall] if the client may use other members
+   * @param {Members['onStall']} [onStall] if the client may use other members
    */
   constructor(line, pick, onClose, onStall) {
     this.#line = line;

@@ -51,7 +51,11 @@ export class MemoryFiles {
 class MemoryFile {
   #synced;
   #size;
-  /** @type {Map<number, Uint8Array | null>} The pages changed since the sync; null if cut off. */
+  /**
+   * The pages changed since the sync; null if cut off.
+   *
+   * @type {Map<number, Uint8Array | null>}
+   */
   #unsynced = new Map();
 
   /** @param {Content} content */

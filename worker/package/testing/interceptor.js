@@ -6,7 +6,9 @@ import { Code, EtcdError } from '../client/error.js';
 import { holdProcess } from '../client/time.js';
 import { Cluster } from '../host/cluster.js';
 
-/** @typedef {import('../host/messages.js').Message} Message */
+/** @import { Host } from '../host/host.js' */
+/** @import { Message } from '../host/messages.js' */
+/** @import { Shared } from './member.js' */
 
 export class Interceptor {
   #index;
@@ -14,20 +16,28 @@ export class Interceptor {
   #shared;
   /** @type {{ post(message: Message): void, onmessage?(message: Message): void }} */
   #port = { post: (message) => this.#enter((now) => this.#take(now, message)) };
-  /** @type {Array<(now: number) => void>} What waits until the member is awake, or for its turn. */
+  /**
+   * What waits until the member is awake, or for its turn.
+   *
+   * @type {Array<(now: number) => void>}
+   */
   #inputs = [];
   #isBusy = false;
   #isFrozen = false;
   #hasEnded = false;
   /** @type {{ at: number | undefined, timer?: unknown }} */
   #alarm = { at: undefined };
-  /** @type {Set<(error: Error) => void>} The streams that require a leader. */
+  /**
+   * The streams that require a leader.
+   *
+   * @type {Set<(error: Error) => void>}
+   */
   #needLeader = new Set();
 
   /**
    * @param {number} index of the member
-   * @param {import('../host/host.js').Host} host
-   * @param {import('./member.js').Shared} shared
+   * @param {Host} host
+   * @param {Shared} shared
    */
   constructor(index, host, shared) {
     this.#index = index;

@@ -3,20 +3,30 @@
 
 import { MEMBER_LIST } from '../http/routes.js';
 
-/** @typedef {import('./member.js').Member} Member */
-/** @typedef {import('../host/messages.js').Request} Request */
+/** @import { StreamListener } from '../client/transport.js' */
+/** @import { Request } from '../host/messages.js' */
+/** @import { Interceptor } from './interceptor.js' */
+/** @import { Member } from './member.js' */
+
 /** @typedef {[path: string, request: Request, signal?: AbortSignal, token?: string]} Call */
 /** @typedef {[path: string, request: Request | undefined, listener: StreamListener, token?: string]} Stream */
-/** @typedef {import('../client/transport.js').StreamListener} StreamListener */
 
 export class Line {
   /** Whether the client has made a request. */
   isUsed = false;
-  /** @type {Map<string, string>} The client's address of each member, if it is in another process. */
+  /**
+   * The client's address of each member, if it is in another process.
+   *
+   * @type {Map<string, string>}
+   */
   urls = new Map();
 
   #withUrls;
-  /** @type {Array<() => void> | undefined} Set while the line is cut. */
+  /**
+   * Set while the line is cut.
+   *
+   * @type {Array<() => void> | undefined}
+   */
   #held;
 
   /**
@@ -54,7 +64,7 @@ export class Line {
       /** @param {Stream} args */
       stream: (...args) => this.#stream(member, ...args),
       leaderless: {
-        /** @type {import('./interceptor.js').Interceptor['requireLeader']} */
+        /** @type {Interceptor['requireLeader']} */
         require: (isStream, refuse) =>
           member.boot?.interceptor.requireLeader(isStream, (error) =>
             this.#pass(() => refuse(error)),

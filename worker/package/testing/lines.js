@@ -2,14 +2,20 @@
 
 import { Line } from './line.js';
 
+/** @import { Platform } from './open.js' */
+
 export class Lines {
-  /** @type {Map<string, Line>} The clients that have addresses of their own. */
+  /**
+   * The clients that have addresses of their own.
+   *
+   * @type {Map<string, Line>}
+   */
   #named = new Map();
   /** @type {Set<Line>} */
   #all = new Set();
   #withClientUrl;
 
-  /** @param {import('./open.js').Platform} platform */
+  /** @param {Platform} platform */
   constructor({ withClientUrl }) {
     this.#withClientUrl = withClientUrl;
     /** All clients at the members' own addresses. */
@@ -26,7 +32,11 @@ export class Lines {
     return line;
   }
 
-  /** The ends of its calls and streams still reach the members. @param {Line} line */
+  /**
+   * The ends of its calls and streams still reach the members.
+   *
+   * @param {Line} line
+   */
   remove(line) {
     line.isUsed = false;
     if (!line.isCut) this.#all.delete(line);
@@ -43,7 +53,11 @@ export class Lines {
     return [this.common, ...this.#named.values()];
   }
 
-  /** Picks among the clients that have made a request. @param {number} turn */
+  /**
+   * Picks among the clients that have made a request.
+   *
+   * @param {number} turn
+   */
   any(turn) {
     const used = [...this.#all].filter(({ isUsed }) => isUsed);
     if (used.length > 0) return used[turn % used.length];

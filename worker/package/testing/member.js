@@ -12,18 +12,23 @@ import { seededRandom } from '../client/time.js';
 import { MemoryFiles } from './files.js';
 import { Interceptor } from './interceptor.js';
 
-/** @typedef {import('../host/messages.js').Message} Message */
-/** @typedef {import('../host/cluster.js').Cluster} Sessions */
-/** @typedef {import('./line.js').Line} Line */
+/** @import { MemberClock } from '../client/time.js' */
+/** @import { Cluster as Sessions } from '../host/cluster.js' */
+/** @import { Message } from '../host/messages.js' */
+/** @import { Line } from './line.js' */
+/** @import { Lines } from './lines.js' */
+/** @import { Platform } from './open.js' */
+/** @import { Rules } from './rules.js' */
+/** @import { SavedMember } from './state.js' */
 
 /**
  * @typedef {object} Settings
- * @property {import('./open.js').Platform} platform
+ * @property {Platform} platform
  * @property {WebAssembly.Module} module
- * @property {import('../client/time.js').MemberClock} clock
+ * @property {MemberClock} clock
  * @property {number} [seed]
  * @property {number} [quotaBytes]
- * @property {import('./rules.js').Rules} rules
+ * @property {Rules} rules
  */
 
 /**
@@ -31,7 +36,7 @@ import { Interceptor } from './interceptor.js';
  *
  * @typedef {Settings & {
  *   names: string[],
- *   lines: import('./lines.js').Lines,
+ *   lines: Lines,
  *   changed(): void,
  *   answered(): void,
  * }} Shared `changed` is called when a member's role, leader or links have changed, or it has ended,
@@ -41,7 +46,11 @@ import { Interceptor } from './interceptor.js';
 export class Member {
   isFrozen = false;
   hasLeader = false;
-  /** @type {{ host: Host, interceptor: Interceptor } | undefined} Set while it runs. */
+  /**
+   * Set while it runs.
+   *
+   * @type {{ host: Host, interceptor: Interceptor } | undefined}
+   */
   boot;
 
   #index;
@@ -55,7 +64,7 @@ export class Member {
 
   /**
    * @param {number} index
-   * @param {import('./state.js').SavedMember} saved
+   * @param {SavedMember} saved
    * @param {Shared} shared
    */
   constructor(index, { boots, directory }, shared) {
@@ -177,12 +186,16 @@ export class Member {
     this.boot?.interceptor.sessions.disconnect();
   }
 
-  /** @returns {import('./state.js').SavedMember} */
+  /** @returns {SavedMember} */
   save() {
     return { boots: this.#boots, directory: this.#files.synced() };
   }
 
-  /** Replaces the files of a member that is down. @param {import('./state.js').SavedMember} saved */
+  /**
+   * Replaces the files of a member that is down.
+   *
+   * @param {SavedMember} saved
+   */
   restore({ directory }) {
     this.#files = new MemoryFiles(directory);
   }

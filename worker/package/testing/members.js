@@ -7,8 +7,10 @@ import { Lines } from './lines.js';
 import { Member } from './member.js';
 import { refusal } from './refusals.js';
 
-/** @typedef {import('../generated/kvorum_faults.js').Task} Task */
-/** @typedef {import('./line.js').Line} Line */
+/** @import { Task } from '../generated/kvorum_faults.js' */
+/** @import { Line } from './line.js' */
+/** @import { Settings, Shared } from './member.js' */
+/** @import { SavedMember } from './state.js' */
 
 /**
  * @typedef {object} FaultOptions
@@ -22,13 +24,17 @@ export class Members {
   #clock;
   /** @type {Array<{ ends: [number, number], channel?: Channel }>} */
   #links;
-  /** @type {Set<() => void>} The waits that look at the members again after each change. */
+  /**
+   * The waits that look at the members again after each change.
+   *
+   * @type {Set<() => void>}
+   */
   #waits = new Set();
   #onAnswer = () => {};
 
   /**
-   * @param {import('./member.js').Settings} settings
-   * @param {import('./state.js').SavedMember[]} saved
+   * @param {Settings} settings
+   * @param {SavedMember[]} saved
    */
   constructor(settings, saved) {
     this.#clock = settings.clock;
@@ -36,7 +42,7 @@ export class Members {
     this.lines = new Lines(settings.platform);
     /** The state for `rewind`. */
     this.saved = saved;
-    /** @type {import('./member.js').Shared} */
+    /** @type {Shared} */
     const shared = {
       ...settings,
       names: saved.map((_, index) => `m${index + 1}`),
@@ -135,7 +141,11 @@ export class Members {
     if (this.isClosed) throw new Error('this cluster is closed');
   }
 
-  /** Lets other events run if the caller is polling. @returns {Promise<void>} */
+  /**
+   * Lets other events run if the caller is polling.
+   *
+   * @returns {Promise<void>}
+   */
   yieldInLoop() {
     return new Promise((resolve) => (this.#clock.microtask ?? queueMicrotask)(resolve));
   }
@@ -227,7 +237,11 @@ export class Members {
     }
   }
 
-  /** Links a member that has just started to all that run. @param {Member} member */
+  /**
+   * Links a member that has just started to all that run.
+   *
+   * @param {Member} member
+   */
   #connect(member) {
     for (const link of this.#links) {
       const [one, other] = link.ends.map((index) => this.all[index]);

@@ -13,7 +13,9 @@ import { Members } from './members.js';
 import { openRules } from './rules.js';
 import { decodeState } from './state.js';
 
-/** @typedef {import('../testing.js').ClusterOptions} ClusterOptions */
+/** @import { MemberClock } from '../client/time.js' */
+/** @import { ClusterOptions } from '../testing.js' */
+/** @import { SavedMember } from './state.js' */
 
 /**
  * @typedef {object} Platform
@@ -44,9 +46,7 @@ export function clusterOpener(platform) {
     check(options);
     const { seed, quotaBytes } = options;
     const saved = savedMembers(options);
-    const clock = /** @type {import('../client/time.js').MemberClock} */ (
-      options.clock ?? new SteadyClock()
-    );
+    const clock = /** @type {MemberClock} */ (options.clock ?? new SteadyClock());
     const release = holdProcess();
     /** @type {Members | undefined} */
     let members;
@@ -89,7 +89,7 @@ function checkFailover({ quickFailover, failoverTimeoutMs: ms }) {
 
 /**
  * @param {ClusterOptions} options
- * @returns {import('./state.js').SavedMember[]}
+ * @returns {SavedMember[]}
  */
 function savedMembers({ members, state }) {
   if (state === undefined) {

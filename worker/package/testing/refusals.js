@@ -2,7 +2,14 @@
 
 import { Code, EtcdError } from '../client/error.js';
 
-/** @type {Record<string, string>} What a member cannot do, by the name of the fault. */
+/** @import { Task } from '../generated/kvorum_faults.js' */
+/** @import { Members } from './members.js' */
+
+/**
+ * What a member cannot do, by the name of the fault.
+ *
+ * @type {Record<string, string>}
+ */
 const ACTIONS = {
   restart: 'start again',
   freeze: 'be frozen',
@@ -10,9 +17,9 @@ const ACTIONS = {
 };
 
 /**
- * @param {import('../generated/kvorum_faults.js').Task} task
+ * @param {Task} task
  * @param {string} fault its name
- * @param {import('./members.js').Members} members
+ * @param {Members} members
  */
 export function refusal({ name: kind, words: [subject, detail], text, code }, fault, members) {
   const [states, action] = [members.describe(), ACTIONS[fault] ?? fault];
@@ -72,7 +79,11 @@ export const noLeaseId = (reason) =>
     `expireLease takes a lease, or its id as a bigint or a decimal or hexadecimal string: ${reason}`,
   );
 
-/** The id of a lease as a program prints it, if the rules have got it with 0x. @param {string} word */
+/**
+ * The id of a lease as a program prints it, if the rules have got it with 0x.
+ *
+ * @param {string} word
+ */
 const decimal = (word) =>
   word.replace(/^0x(-?)([\da-f]+)$/, (_, sign, digits) => sign + BigInt(`0x${digits}`));
 

@@ -4,6 +4,9 @@
 import { fromBase64 } from '../client/bytes.js';
 import { WASM, instantiate } from '../generated/kvorum_faults.js';
 
+/** @import { ClusterOptions } from '../testing.js' */
+/** @import { Platform } from './open.js' */
+
 /** @typedef {import('../generated/kvorum_faults.js').Rules} Rules */
 
 /** @type {Promise<WebAssembly.Module> | undefined} */
@@ -12,9 +15,9 @@ let compiled;
 /**
  * Returns the rules for one cluster. They have an instance of their own, whose memory ends with them.
  *
- * @param {import('./open.js').Platform} platform
+ * @param {Platform} platform
  * @param {number} members
- * @param {import('../testing.js').ClusterOptions} options
+ * @param {ClusterOptions} options
  */
 export async function openRules({ gunzip }, members, { quickFailover, failoverTimeoutMs }) {
   compiled ??= gunzip(fromBase64(WASM)).then((wasm) => WebAssembly.compile(wasm));

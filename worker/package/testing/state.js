@@ -9,7 +9,9 @@ import { toBytes } from '../client/bytes.js';
 import { concat, field, reader } from '../client/protobuf.js';
 import { PAGE_BYTES } from './files.js';
 
-/** @typedef {{ boots: number, directory: import('./files.js').Directory }} SavedMember */
+/** @import { Content, Directory } from './files.js' */
+
+/** @typedef {{ boots: number, directory: Directory }} SavedMember */
 
 const FORMAT = 'kvorum/testing state 1';
 
@@ -68,7 +70,7 @@ export function decodeState(state) {
 
 /**
  * @param {Uint8Array} message
- * @returns {[string, import('./files.js').Content]}
+ * @returns {[string, Content]}
  */
 function decodeFile(message) {
   const file = reader(message);

@@ -6,6 +6,8 @@ import module from '../generated/kvorum_worker_bg.wasm';
 import { opener } from '../host/open.js';
 import { useTimers } from '../client/time.js';
 
+/** @import { OpenOptions } from '../index.js' */
+
 export * from '../common.js';
 
 const MIB = 1024 * 1024;
@@ -20,7 +22,7 @@ const openHere = opener({
   hold: () => () => {},
 });
 
-/** @param {import('../index.js').OpenOptions} [options] */
+/** @param {OpenOptions} [options] */
 export async function open(options = {}) {
   const refused = REFUSED.find((name) =>
     name === 'dir' ? options.dir !== undefined : options[name],

@@ -12,7 +12,13 @@ import { repeat } from '../../client/repeat.js';
 import { REAL_TIME } from '../../client/time.js';
 import { acquire, nameOf } from './protocol.js';
 
-/** How long a revocation is tried while the members start or are offline. The lease then expires by itself. */
+/** @import { Transport } from '../../client/transport.js' */
+/** @import { Browser } from './protocol.js' */
+
+/**
+ * How long a revocation is tried while the members start or are offline. The lease then expires by
+ * itself.
+ */
 const REVOKE_MS = 60_000;
 
 export class PresenceLocks {
@@ -20,18 +26,26 @@ export class PresenceLocks {
   #channel;
   /** The names of the locks are this, followed by a lease. */
   #prefix;
-  /** @type {Set<string>} The leases whose locks this client holds or waits for. */
+  /**
+   * The leases whose locks this client holds or waits for.
+   *
+   * @type {Set<string>}
+   */
   #known = new Set();
   #closed = new AbortController();
 
-  /** @param {Pick<import('./protocol.js').Browser, 'locks' | 'channel'>} browser @param {string} dir */
+  /** @param {Pick<Browser, 'locks' | 'channel'>} browser @param {string} dir */
   constructor({ locks, channel }, dir) {
     this.#locks = locks;
     this.#prefix = `presence:${JSON.stringify(nameOf(dir))}:`;
     this.#channel = channel(this.#prefix);
   }
 
-  /** Takes the lock of a lease. Returns the function that releases it. @param {string} lease */
+  /**
+   * Takes the lock of a lease. Returns the function that releases it.
+   *
+   * @param {string} lease
+   */
   async hold(lease) {
     this.#known.add(lease);
     // Without its lock, a presence still ends with its lease.
@@ -42,7 +56,11 @@ export class PresenceLocks {
     };
   }
 
-  /** Revokes the leases of other clients once their locks are free. @param {import('../../client/transport.js').Transport} transport has this client's login */
+  /**
+   * Revokes the leases of other clients once their locks are free.
+   *
+   * @param {Transport} transport has this client's login
+   */
   watch(transport) {
     const scan = () => this.#scan(transport).catch(() => {});
     this.#channel.onmessage = scan;
@@ -54,7 +72,7 @@ export class PresenceLocks {
     this.#channel.close();
   }
 
-  /** @param {import('../../client/transport.js').Transport} transport */
+  /** @param {Transport} transport */
   async #scan(transport) {
     const { held = [] } = await this.#locks.query();
     for (const { name = '', mode } of held) {
@@ -68,7 +86,7 @@ export class PresenceLocks {
     }
   }
 
-  /** @param {import('../../client/transport.js').Transport} transport @param {string} ID */
+  /** @param {Transport} transport @param {string} ID */
   async #revokeOnceFree(transport, ID) {
     const { signal } = this.#closed;
     // The lock is shared, so that a frozen tab which gets it holds up no other.

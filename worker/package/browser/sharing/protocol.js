@@ -59,7 +59,11 @@ export const CLOSED = 'this client is closed';
 /** Tabs with a lower version, or none, run a release before 0.5.0 and are refused. */
 export const VERSION = 3;
 
-/** The name of a directory's lock and channel, for all spellings of its path. @param {string} dir */
+/**
+ * The name of a directory's lock and channel, for all spellings of its path.
+ *
+ * @param {string} dir
+ */
 export const nameOf = (dir) => `kvorum:${partsOf(dir).join('/')}`;
 
 /** @param {'this' | 'another'} tab @param {string} dir */

@@ -9,8 +9,9 @@ import { Code, EtcdError } from '../../client/error.js';
 import { routine } from '../../client/retries.js';
 import { KNOCK } from './protocol.js';
 
+/** @import { Message } from './protocol.js' */
+
 /**
- * @typedef {import('./protocol.js').Message} Message
  * @typedef {import('../../client/transport.js').StreamListener} StreamListener
  * @typedef {Pick<Message, 'path' | 'request' | 'token' | 'author' | 'stream'>} Body
  * @typedef {{ term: string, send(message: Omit<Message, 'from'>): void }} Owner
@@ -22,7 +23,11 @@ const moved = () => new EtcdError(Code.Unavailable, 'the members run in another 
 export class Requests {
   /** @type {Map<number, Request>} */
   #all = new Map();
-  /** @type {Map<number, Request>} The requests that have no owner yet, in the order of their numbers. */
+  /**
+   * The requests that have no owner yet, in the order of their numbers.
+   *
+   * @type {Map<number, Request>}
+   */
   #queued = new Map();
   #lastId = KNOCK;
 
@@ -34,7 +39,12 @@ export class Requests {
     return [...this.#all.values()].some(({ isAnswered }) => !isAnswered);
   }
 
-  /** Queues a request, and returns its number. @param {Body} body @param {StreamListener} listener */
+  /**
+   * Queues a request, and returns its number.
+   *
+   * @param {Body} body
+   * @param {StreamListener} listener
+   */
   add(body, listener) {
     const request = { body, listener, ticks: 0 };
     this.#lastId += 1;
@@ -51,7 +61,12 @@ export class Requests {
     owner?.send({ id, end: true });
   }
 
-  /** Returns false if the stream has no owner. @param {number} id @param {boolean} isPaused */
+  /**
+   * Returns false if the stream has no owner.
+   *
+   * @param {number} id
+   * @param {boolean} isPaused
+   */
   pause(id, isPaused) {
     const owner = this.#all.get(id)?.owner;
     if (!owner) return false;
@@ -87,12 +102,20 @@ export class Requests {
     else request.listener.hear(answer);
   }
 
-  /** Handles the end of a term, which has answered all calls that it accepted. @param {string} term */
+  /**
+   * Handles the end of a term, which has answered all calls that it accepted.
+   *
+   * @param {string} term
+   */
   stopped(term) {
     this.#requeue(({ owner }) => owner?.term === term);
   }
 
-  /** Fails the requests that were sent to terms before this one. @param {string} term */
+  /**
+   * Fails the requests that were sent to terms before this one.
+   *
+   * @param {string} term
+   */
   failOtherTerms(term) {
     this.fail(({ owner }) => owner && owner.term !== term && routine(moved()));
   }

@@ -28,15 +28,16 @@ import { Requests } from './requests.js';
 import { StorageCheck } from './storage-check.js';
 import { Term } from './term.js';
 
+/** @import { Transport } from '../../client/transport.js' */
+/** @import { Browser, Message } from './protocol.js' */
+/** @import { Body, Owner, StreamListener } from './requests.js' */
+/** @import { Members } from './term.js' */
+
 /**
- * @typedef {import('./protocol.js').Message} Message
- * @typedef {import('./protocol.js').Browser} Browser
- * @typedef {import('../../client/transport.js').Transport} Transport
- *
  * @typedef {object} Directory
  * @property {string} path
  * @property {() => Promise<boolean>} exists false for good once it is deleted, even if it is made again
- * @property {() => Promise<import('./term.js').Members>} start leaves no member running if it fails
+ * @property {() => Promise<Members>} start leaves no member running if it fails
  * @property {{ signal?: AbortSignal }} [joining] set if the member joins, which may take any time
  * @property {boolean} [opensOffline] whether a member without its cluster is enough
  * @property {() => void} close ends the threads at once, and with them any members
@@ -61,16 +62,36 @@ export class SharedDirectory {
   #channel;
   #storage;
   #requests = new Requests();
-  /** @type {Term | undefined} Set while owning or stopping. */
+  /**
+   * Set while owning or stopping.
+   *
+   * @type {Term | undefined}
+   */
   #term;
   #stopOwning = () => {};
-  /** @type {AbortController | undefined} Set from a request for the lock until its release. */
+  /**
+   * Set from a request for the lock until its release.
+   *
+   * @type {AbortController | undefined}
+   */
   #lockRequest;
-  /** @type {string | undefined} The last term that is known to have this client's directory. */
+  /**
+   * The last term that is known to have this client's directory.
+   *
+   * @type {string | undefined}
+   */
   #checkedTerm;
-  /** @type {import('./requests.js').Owner | undefined} The last owner in another tab that has answered, until it stops. */
+  /**
+   * The last owner in another tab that has answered, until it stops.
+   *
+   * @type {Owner | undefined}
+   */
   #lastOwner;
-  /** @type {EtcdError | undefined} Set once this client must end. All requests then fail with this error. */
+  /**
+   * Set once this client must end. All requests then fail with this error.
+   *
+   * @type {EtcdError | undefined}
+   */
   #endError;
   #finish = () => {};
   #finished;
@@ -82,7 +103,12 @@ export class SharedDirectory {
   #pausedUntil = 0;
   #failedUntil = 0;
 
-  /** Resolves when the members serve, in any tab. @param {Browser} browser @param {Directory} directory */
+  /**
+   * Resolves when the members serve, in any tab.
+   *
+   * @param {Browser} browser
+   * @param {Directory} directory
+   */
   static async open(browser, directory) {
     const shared = new SharedDirectory(browser, directory);
     const signal = directory.joining?.signal;
@@ -166,7 +192,7 @@ export class SharedDirectory {
     return this.#finished;
   }
 
-  /** @param {import('./requests.js').Body} body @param {import('./requests.js').StreamListener} listener */
+  /** @param {Body} body @param {StreamListener} listener */
   #request(body, listener) {
     if (this.#endError) {
       listener.lost(this.#endError);
@@ -287,7 +313,12 @@ export class SharedDirectory {
     this.#failUnanswered(cause, this.#hasOwnerAnswered ? SILENT_TICKS : 0);
   }
 
-  /** Fails the requests that have waited for this many ticks, with the error of a start. @param {Error} cause @param {number} minTicks */
+  /**
+   * Fails the requests that have waited for this many ticks, with the error of a start.
+   *
+   * @param {Error} cause
+   * @param {number} minTicks
+   */
   #failUnanswered(cause, minTicks) {
     const text = `kvorum: the members of ${this.#directory.path} could not start: ${cause.message}`;
     // A stream that was answered may belong to an owner that still serves.
@@ -376,7 +407,11 @@ export class SharedDirectory {
     }
   }
 
-  /** Handles a message of a tab that is too old. @param {Message} message */
+  /**
+   * Handles a message of a tab that is too old.
+   *
+   * @param {Message} message
+   */
   #refuse({ from, to, id, knock, path }) {
     const dir = this.#directory.path;
     if (to === this.#id && id === KNOCK) {
@@ -399,7 +434,11 @@ export class SharedDirectory {
     else this.#channel.post({ from: this.#id, to: knock.from, notice: 'busy' });
   }
 
-  /** Handles an ack, or the announcement of a term. @param {Message} message */
+  /**
+   * Handles an ack, or the announcement of a term.
+   *
+   * @param {Message} message
+   */
   async #meetOwner({ from: term, runs }) {
     if (this.#term) return;
     if (this.#hasFailed) this.#pausedUntil = this.#ticks + PAUSE_TICKS;

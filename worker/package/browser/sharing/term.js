@@ -3,21 +3,26 @@
 import { Code } from '../../client/error.js';
 import { KNOCK, acquire, lostError } from './protocol.js';
 
+/** @import { Stream, Transport } from '../../client/transport.js' */
+/** @import { Message } from './protocol.js' */
+/** @import { StorageCheck } from './storage-check.js' */
+
 /**
- * @typedef {import('./protocol.js').Message} Message
- * @typedef {Omit<import('../../client/transport.js').Transport, 'hold'> & { onended?: (reason: string) => void, releaseCalls?(): void }} Members
- * @typedef {{ requests: Map<number, import('../../client/transport.js').Stream>, unansweredProbes?: number }} Session
+ * @typedef {Omit<Transport, 'hold'> & { onended?: (reason: string) => void, releaseCalls?(): void }} Members
+ * @typedef {{ requests: Map<number, Stream>, unansweredProbes?: number }} Session
  *
  * @typedef {object} Parts
  * @property {string} dir
  * @property {LockManager} locks
- * @property {import('./storage-check.js').StorageCheck} storage
+ * @property {StorageCheck} storage
  * @property {(message: Message) => void} send
  */
 
 /** The ticks for which a term that ends waits for its calls. A call for a lock may never end. */
 const DRAIN_TICKS = 3;
-/** The ticks for which it waits for a guest's writes, whose member may need a new socket for them. */
+/**
+ * The ticks for which it waits for a guest's writes, whose member may need a new socket for them.
+ */
 const WRITE_DRAIN_TICKS = 5;
 /** A client that holds no lock counts as gone after so many probes without an answer. */
 const PROBES = 3;
@@ -28,7 +33,11 @@ export class Term {
   #state = 'serving';
   #members;
   #parts;
-  /** @type {Map<string, Session>} The session of each client. */
+  /**
+   * The session of each client.
+   *
+   * @type {Map<string, Session>}
+   */
   #sessions = new Map();
   /** @type {Set<Promise<void>>} */
   #calls = new Set();

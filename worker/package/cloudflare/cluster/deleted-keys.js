@@ -1,5 +1,7 @@
 // Downloads a backup in which a replica has saved keys before it deleted them.
 
+/** @import { SqlFiles } from '../object/files.js' */
+
 /** The names that crates/copies/sidecar/src/follow/saved_keys.rs gives to these files. */
 const NAME = /^deleted-keys-\d+\.db$/;
 const PIECE_BYTES = 256 * 1024;
@@ -7,7 +9,7 @@ const PIECE_BYTES = 256 * 1024;
 /**
  * Returns the file, or the status 404 with the names of those that the object has.
  *
- * @param {import('../object/files.js').SqlFiles | undefined} files none if the object is no member
+ * @param {SqlFiles | undefined} files none if the object is no member
  * @param {string} name
  */
 export function deletedKeysResponse(files, name) {

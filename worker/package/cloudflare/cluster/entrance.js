@@ -13,6 +13,9 @@ import module from '../../generated/kvorum_tabs_bg.wasm';
 import { MemberPort } from '../object/consoles.js';
 import { ANSWERS_PINGS, PING, PONG, SILENCE_MS } from './peer-socket.js';
 
+/** @import { Exports } from '../../generated/kvorum_tabs.js' */
+/** @import { Host } from '../../host/host.js' */
+
 /**
  * @typedef {object} Connection
  * @property {WebSocket} socket
@@ -36,19 +39,29 @@ const STRANGERS = 64;
 /** All frames of a stranger together. The largest is the roster of a member that returns. */
 const STRANGER_BYTES = 64 * 1024;
 const FRAME_BYTES = 4 * 1024 * 1024;
-/** What may wait in the sockets of all guests and consoles. The leader keeps guests well below it. */
+/**
+ * What may wait in the sockets of all guests and consoles. The leader keeps guests well below it.
+ */
 const QUEUED_BYTES = 24 * 1024 * 1024;
 /** The queues are added up whenever so many more bytes were sent. */
 const COUNT_EVERY_BYTES = 1024 * 1024;
 
-/** The number of checks for which a connection may be silent. @param {Connection} connection */
+/**
+ * The number of checks for which a connection may be silent.
+ *
+ * @param {Connection} connection
+ */
 function timeoutOf({ kind, rest }) {
   if (rest === 'resting') return REST_CHECKS + TIMEOUT_CHECKS;
   if (kind === 'guest' || kind === 'stranger') return TIMEOUT_CHECKS;
   return kind === 'object' ? SILENCE_MS / CHECK_MS : Infinity;
 }
 
-/** The keepalive to send at a check, if any. @param {Connection} connection */
+/**
+ * The keepalive to send at a check, if any.
+ *
+ * @param {Connection} connection
+ */
 function keepaliveOf({ kind, wantsKeepalive, rest, checks }) {
   if (rest === 'resting') return checks === REST_CHECKS ? REST_OFFER : undefined;
   if (rest === 'active' && kind !== 'stranger' && checks > SILENT_CHECKS) return REST_OFFER;
@@ -59,20 +72,24 @@ export class Entrance {
   #relay;
   #host;
   #catchUp;
-  /** @type {Map<number, Connection>} In the order of their arrival. */
+  /**
+   * In the order of their arrival.
+   *
+   * @type {Map<number, Connection>}
+   */
   #connections = new Map();
   #last = MEMBER;
   #uncountedBytes = 0;
 
   /**
-   * @param {import('../../host/host.js').Host} host
+   * @param {Host} host
    * @param {() => Promise<unknown>} catchUp resolves when the member has applied all that is committed
    */
   static async open(host, catchUp) {
     return new Entrance(await instantiate(module), host, catchUp);
   }
 
-  /** @param {import('../../generated/kvorum_tabs.js').Exports} wasm @param {import('../../host/host.js').Host} host @param {() => Promise<unknown>} catchUp */
+  /** @param {Exports} wasm @param {Host} host @param {() => Promise<unknown>} catchUp */
   constructor({ Tabs }, host, catchUp) {
     this.#host = host;
     this.#catchUp = catchUp;

@@ -15,7 +15,11 @@ export const GUEST_PATH = '/guest';
 export const LEADER_ONLY = 'Kvorum-Leader-Only';
 const SOCKET_MS = 2500;
 
-/** @type {string | undefined} The object that has answered last. */
+/**
+ * The object that has answered last.
+ *
+ * @type {string | undefined}
+ */
 let preferred;
 
 /** @param {any} env */
@@ -69,7 +73,12 @@ export async function askAnyObject(env, call) {
   throw failure;
 }
 
-/** Passes on a socket that has no `TOKEN`, without its headers. @param {Request} request @param {any} env */
+/**
+ * Passes on a socket that has no `TOKEN`, without its headers.
+ *
+ * @param {Request} request
+ * @param {any} env
+ */
 export async function routeGuest({ headers, url }, env) {
   const inner = new URL(GUEST_PATH + new URL(url).search, url);
   const given = { Upgrade: 'websocket', 'CF-Connecting-IP': headers.get('CF-Connecting-IP') ?? '' };

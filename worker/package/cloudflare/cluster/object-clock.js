@@ -1,13 +1,17 @@
 // Time for a member of a cluster of Durable Objects.
 
-/** So many events of a new host run at once: a cluster of one then serves before its first request. */
+/** @import { EventLoop } from '../object/event-loop.js' */
+
+/**
+ * So many events of a new host run at once: a cluster of one then serves before its first request.
+ */
 const START_EVENTS = 16;
 
 /**
  * Returns the option `clock` of a `Host`. Its `soon` lets the requests and frames that wait go first,
  * so that they share one flush.
  *
- * @param {import('../object/event-loop.js').EventLoop} loop
+ * @param {EventLoop} loop
  */
 export function objectClock(loop) {
   let events = 0;

@@ -3,12 +3,18 @@
 
 /// <reference path="../platform.d.ts" />
 
-/** The header of a request for a socket, and of its response. An object of 0.5.0 sends no pings without it. */
+/**
+ * The header of a request for a socket, and of its response. An object of 0.5.0 sends no pings
+ * without it.
+ */
 export const ANSWERS_PINGS = 'Kvorum-Answers-Pings';
 export const [PING, PONG] = ['ping', 'pong'];
 
 const CHECK_MS = 1000;
-/** The silent checks before a ping: after a frame, and on an idle socket, where pings are all its cost. */
+/**
+ * The silent checks before a ping: after a frame, and on an idle socket, where pings are all its
+ * cost.
+ */
 const [BUSY_CHECKS, IDLE_CHECKS] = [2, 10];
 /** The checks within which a ping is answered. */
 const ANSWER_CHECKS = 4;
@@ -17,7 +23,11 @@ export const SILENCE_MS = (IDLE_CHECKS + ANSWER_CHECKS) * CHECK_MS;
 /** The platform repeats a request for this long. */
 const DIAL_MS = 10_000;
 
-/** Makes a request that fails if it gets no response in time. @param {(signal: AbortSignal) => Promise<Response>} request */
+/**
+ * Makes a request that fails if it gets no response in time.
+ *
+ * @param {(signal: AbortSignal) => Promise<Response>} request
+ */
 export async function dial(request) {
   const late = new AbortController();
   const timer = setTimeout(() => late.abort(), DIAL_MS);
@@ -27,7 +37,11 @@ export async function dial(request) {
 export class PeerSocket extends EventTarget {
   /** @type {((message: { data: Uint8Array }) => void) | undefined} */
   onmessage;
-  /** @type {WebSocket | undefined} The socket, until it has ended. */
+  /**
+   * The socket, until it has ended.
+   *
+   * @type {WebSocket | undefined}
+   */
   #socket;
   #checksUntilPing = IDLE_CHECKS;
   /** @type {ReturnType<typeof setInterval> | undefined} */

@@ -9,7 +9,9 @@ import { REAL_TIME } from '../../client/time.js';
 import { askAnyObject } from './guests.js';
 import { objects } from './variables.js';
 
-/** @typedef {import('../../client/invitation.js').Call} Call */
+/** @import { Call } from '../../client/invitation.js' */
+/** @import { Member } from '../../index.js' */
+/** @import { Env } from './index.js' */
 
 const NAMES = optionType(
   'a list of names',
@@ -24,7 +26,7 @@ export async function users(env) {
   return byUser;
 }
 
-/** @param {import('./index.js').Env} env @param {string | null} user @param {{ keep?: string[] }} [options] */
+/** @param {Env} env @param {string | null} user @param {{ keep?: string[] }} [options] */
 export async function removeUser(env, user, options = {}) {
   const { keep = [] } = checkOptions('removeUser', options, { keep: NAMES });
   if (user !== null) checkUser(user);
@@ -55,13 +57,17 @@ async function checkNoneUnlabelled(env, user, keep) {
   );
 }
 
-/** @param {any} env @returns {Promise<import('../../index.js').Member[]>} */
+/** @param {any} env @returns {Promise<Member[]>} */
 async function membersOf(env) {
   const { members } = await askAnyObject(env, (stub, name) => stub.kvorumMembers(name));
   return members.map(shownMember);
 }
 
-/** For an object: the members and the open invitations. @param {Call} call */
+/**
+ * For an object: the members and the open invitations.
+ *
+ * @param {Call} call
+ */
 export const listMembers = (call) => call('cluster/member/list', { linearizable: true });
 
 /**

@@ -30,7 +30,11 @@ export function noteRemoval(storage) {
 export const wasRemoved = ({ sql }) =>
   sql.exec("SELECT 1 FROM sqlite_master WHERE name = 'removed'").toArray().length > 0;
 
-/** The answer of an object that has halted for this reason. @param {string} reason */
+/**
+ * The answer of an object that has halted for this reason.
+ *
+ * @param {string} reason
+ */
 export function haltedResponse(reason) {
   const response = errorResponse({ code: Code.Unavailable, text: reason });
   if (isRemoval(reason)) response.headers.set(REMOVED_HEADER, '1');
@@ -40,10 +44,19 @@ export function haltedResponse(reason) {
 /** @param {Response} response */
 export const isFromRemoved = ({ headers }) => headers.has(REMOVED_HEADER);
 
-/** @type {Map<string, boolean>} Whether each object that has answered this Worker is still a member. */
+/**
+ * Whether each object that has answered this Worker is still a member.
+ *
+ * @type {Map<string, boolean>}
+ */
 const isMember = new Map();
 
-/** The objects to send requests to. If all were removed, it returns them all, so that they report it. @param {string[]} names */
+/**
+ * The objects to send requests to. If all were removed, it returns them all, so that they report
+ * it.
+ *
+ * @param {string[]} names
+ */
 export function withoutRemoved(names) {
   const members = names.filter((name) => isMember.get(name) !== false);
   return members.length > 0 ? members : names;

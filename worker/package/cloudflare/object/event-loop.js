@@ -15,7 +15,10 @@
 
 import { REAL_TIME } from '../../client/time.js';
 
-/** A round may take this long by itself. If the clock gains no more twice in a row, it was not behind. */
+/**
+ * A round may take this long by itself. If the clock gains no more twice in a row, it was not
+ * behind.
+ */
 const ROUND_MS = 2;
 /** The rounds before a step. Calls move the clock too, and must not starve the work. */
 const ROUNDS_MAX = 12;
@@ -28,9 +31,17 @@ const ROUNDS_MAX = 12;
  * others back. So no step strays into a transaction of the application, and is rolled back with it.
  */
 export class Step {
-  /** @type {(() => void) | undefined} The step's work, until it has run. */
+  /**
+   * The step's work, until it has run.
+   *
+   * @type {(() => void) | undefined}
+   */
   #work;
-  /** @type {WritableStream[]} The first and the last stream whose read runs the step. */
+  /**
+   * The first and the last stream whose read runs the step.
+   *
+   * @type {WritableStream[]}
+   */
   #triggers = [];
 
   /** @param {() => void} work */
@@ -60,7 +71,11 @@ export class Step {
 export class EventLoop {
   #ctx;
   #listener;
-  /** @type {Set<Step>} The planned steps, in their order. */
+  /**
+   * The planned steps, in their order.
+   *
+   * @type {Set<Step>}
+   */
   #steps = new Set();
   /** The number of the last `#runNext`, which supersedes all earlier ones. */
   #latest = 0;
@@ -83,31 +98,49 @@ export class EventLoop {
     return this.#catchingUp !== undefined;
   }
 
-  /** Runs a step behind the events that wait, and behind the earlier steps. @param {() => void} work */
+  /**
+   * Runs a step behind the events that wait, and behind the earlier steps.
+   *
+   * @param {() => void} work
+   */
   soon(work) {
     const step = new Step(work);
     this.share(step);
     return step;
   }
 
-  /** Lets a step also run in the `blockConcurrencyWhile` of the current event. @param {Step} step */
+  /**
+   * Lets a step also run in the `blockConcurrencyWhile` of the current event.
+   *
+   * @param {Step} step
+   */
   share(step) {
     step.addTrigger();
     this.#steps.add(step);
     this.restart();
   }
 
-  /** Begins a new round. A `blockConcurrencyWhile` holds the timer of the last one, and that holds the clock. */
+  /**
+   * Begins a new round. A `blockConcurrencyWhile` holds the timer of the last one, and that holds
+   * the clock.
+   */
   restart() {
     if (this.#steps.size > 0) this.#runNext();
   }
 
-  /** Resolves as a step of its own. @returns {Promise<void>} */
+  /**
+   * Resolves as a step of its own.
+   *
+   * @returns {Promise<void>}
+   */
   nextStep() {
     return new Promise((resolve) => this.soon(() => resolve()));
   }
 
-  /** Resolves when no overdue timer holds the clock back. A lease that began before that would end early. */
+  /**
+   * Resolves when no overdue timer holds the clock back. A lease that began before that would end
+   * early.
+   */
   catchUp() {
     return (this.#catchingUp ??= this.nextStep().then(() => (this.#catchingUp = undefined)));
   }

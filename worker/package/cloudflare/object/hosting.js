@@ -5,14 +5,19 @@ import { snapshot } from '../../host/snapshot.js';
 import { loadSidecar } from './modules.js';
 import { Services } from './services.js';
 
+/** @import { Exports } from '../../generated/kvorum_worker.js' */
+/** @import { Message } from '../../host/messages.js' */
+/** @import { EventLoop } from './event-loop.js' */
+/** @import { SqlFiles } from './files.js' */
+
 /**
  * Creates a host that is not started, and its services.
  *
- * @param {import('../../generated/kvorum_worker.js').Exports} wasm
- * @param {{ files: import('./files.js').SqlFiles, sleeps?: boolean, quotaBytes?: number }} options
+ * @param {Exports} wasm
+ * @param {{ files: SqlFiles, sleeps?: boolean, quotaBytes?: number }} options
  *   the member's options
- * @param {import('./event-loop.js').EventLoop} loop
- * @param {(message: import('../../host/messages.js').Message) => void} emit gets all messages of
+ * @param {EventLoop} loop
+ * @param {(message: Message) => void} emit gets all messages of
  *   the host except the answers
  */
 export function hostWithServices(wasm, options, loop, emit) {

@@ -1,12 +1,16 @@
 // The stores of one isolate share one instance of the member's module: an instance takes more than a
 // megabyte, and a small store in it a tenth of that. store/memory.js bounds their heap.
 
-/** @typedef {import('../../generated/kvorum_worker.js').Exports} Wasm */
+/** @import { Exports as Wasm } from '../../generated/kvorum_worker.js' */
 
 /** @type {Wasm | undefined} */
 let shared;
 
-/** Whether an instance has panicked, or an object was killed while it ran there. @param {Wasm} wasm */
+/**
+ * Whether an instance has panicked, or an object was killed while it ran there.
+ *
+ * @param {Wasm} wasm
+ */
 export const isBroken = (wasm) => Boolean(wasm.hasCrashed || wasm.isInCall);
 
 /**

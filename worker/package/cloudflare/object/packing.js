@@ -67,7 +67,11 @@ export function pack(original) {
   return length < (page.length * 7) / 8 ? output.slice(0, length) : undefined;
 }
 
-/** Returns the whole page, with the zeros at its end. @param {Uint8Array} packed */
+/**
+ * Returns the whole page, with the zeros at its end.
+ *
+ * @param {Uint8Array} packed
+ */
 export function unpack(packed) {
   const page = new Uint8Array(PAGE_BYTES);
   let [at, length] = [0, 0];
@@ -89,13 +93,23 @@ export function unpack(packed) {
   return page;
 }
 
-/** The number of offsets after the first word, if the page looks like a leaf. @param {Uint8Array} page */
+/**
+ * The number of offsets after the first word, if the page looks like a leaf.
+ *
+ * @param {Uint8Array} page
+ */
 function offsetCount(page) {
   if (page[0] !== LEAF || page.length < 4) return 0;
   return Math.min(2 * (page[2] | (page[3] << 8)), Math.floor(page.length / 4) - 1);
 }
 
-/** Adds the word before this one, or subtracts it. @param {DataView} words @param {number} word @param {1 | -1} sign */
+/**
+ * Adds the word before this one, or subtracts it.
+ *
+ * @param {DataView} words
+ * @param {number} word
+ * @param {1 | -1} sign
+ */
 function addWord(words, word, sign) {
   const sum = words.getInt32(4 * word, true) + sign * words.getInt32(4 * word - 4, true);
   words.setInt32(4 * word, sum, true);

@@ -18,6 +18,10 @@ export function isRefusedByPlatform(error) {
   );
 }
 
-/** Whether an error of `storage.sql` says that the object's class has no SQLite. @param {any} error */
+/**
+ * Whether an error of `storage.sql` says that the object's class has no SQLite.
+ *
+ * @param {any} error
+ */
 export const lacksSqlite = (error) =>
   /not backed by SQLite|SQL is not enabled/.test(error?.message);

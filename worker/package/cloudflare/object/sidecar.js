@@ -6,7 +6,9 @@ import { Upstream } from '../../host/upstream.js';
 import { loadSidecar } from './modules.js';
 import { R2 } from './r2.js';
 
-/** The sidecar's memory for what it reads ahead or holds. Several Durable Objects may share 128 MB. */
+/**
+ * The sidecar's memory for what it reads ahead or holds. Several Durable Objects may share 128 MB.
+ */
 const MEMORY_BYTES = 16 * 1024 * 1024;
 
 /** @param {string} url that of an archive @param {Record<string, any>} env */
@@ -19,7 +21,11 @@ export const storageAt = (url, env) => (url.startsWith('r2') ? new R2(url, env) 
  * @param {number} memoryBytes an eighth of it is the size of the objects that it writes
  */
 export async function openSidecar(env, memoryBytes = MEMORY_BYTES) {
-  /** A variable as text; wrangler.jsonc also allows numbers and booleans. @param {string} name */
+  /**
+   * A variable as text; wrangler.jsonc also allows numbers and booleans.
+   *
+   * @param {string} name
+   */
   const text = (name) => String(env[name] ?? '') || undefined;
   const [urls, url, binding] = [text('FOLLOW'), text('ARCHIVE'), env.FOLLOW_BINDING];
   if (!urls && !url) return undefined;

@@ -131,7 +131,11 @@ export class Tables {
     else this.cut(file.id, Math.ceil(file.size / PAGE_BYTES), true);
   }
 
-  /** The number after that of a file's last page, garbage included. @param {number} id */
+  /**
+   * The number after that of a file's last page, garbage included.
+   *
+   * @param {number} id
+   */
   pageCount(id) {
     const [first, end] = [id * FILE_PAGES, (id + 1) * FILE_PAGES];
     const last = `SELECT id FROM ${this.#pages} WHERE id >= ? AND id < ? ORDER BY id DESC LIMIT 1`;

@@ -5,6 +5,8 @@
 import { isLost } from '../object/alarms.js';
 import { readMemberAlarm, writeMemberAlarm } from './record.js';
 
+/** @import { SubclassAlarm } from './subclass-alarm.js' */
+
 export class Alarm {
   #ctx;
   /**
@@ -24,7 +26,7 @@ export class Alarm {
   #row;
   /** @type {Pick<ObjectState['storage'], 'getAlarm' | 'setAlarm' | 'deleteAlarm'>} */
   #platform;
-  /** @type {import('./subclass-alarm.js').SubclassAlarm | undefined} */
+  /** @type {SubclassAlarm | undefined} */
   #subclass;
 
   /** @param {ObjectState} ctx */
@@ -77,7 +79,7 @@ export class Alarm {
    * Shares the alarm with a subclass. Saves the platform's alarm methods first, because
    * `SubclassAlarm` replaces them on `ctx.storage`.
    *
-   * @param {import('./subclass-alarm.js').SubclassAlarm} subclass
+   * @param {SubclassAlarm} subclass
    */
   shareWith(subclass) {
     const { storage } = this.#ctx;

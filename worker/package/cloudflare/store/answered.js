@@ -7,7 +7,8 @@ import { INCREMENT } from '../../client/counter.js';
 import { KeptAnswers, checksum } from '../../http/repeats.js';
 import { parseRequest } from './calls.js';
 
-/** @typedef {import('./calls.js').Answer} Answer */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Receipts } from './receipts.js' */
 
 /** The cache is global, so that its limits apply to all stores of an isolate together. */
 const kept = new KeptAnswers();
@@ -29,7 +30,7 @@ export class Answered {
   #receipts;
   #storage;
 
-  /** @param {import('./receipts.js').Receipts} receipts @param {ObjectState['storage']} storage */
+  /** @param {Receipts} receipts @param {ObjectState['storage']} storage */
   constructor(receipts, storage) {
     this.#storage = storage;
     this.#receipts = receipts;
@@ -38,7 +39,7 @@ export class Answered {
   /**
    * Runs a call, unless this caller has made it before.
    *
-   * @param {import('./calls.js').Caller} caller
+   * @param {Caller} caller
    * @param {{ id: string, path: string, request: string }} write
    * @param {() => Promise<Answer>} call
    */
@@ -70,7 +71,7 @@ export class Answered {
    * Runs a write with a stored receipt. There is one receipt for each ID, and it includes the
    * checksum of its request. A different request with the same ID runs without a receipt.
    *
-   * @param {import('./calls.js').Caller} caller
+   * @param {Caller} caller
    * @param {string} id
    * @param {number} sum
    * @param {() => Promise<Answer>} call

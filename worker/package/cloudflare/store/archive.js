@@ -7,6 +7,9 @@ import { FromSidecar } from '../../generated/constants.js';
 import { writeFields } from './record.js';
 import { openSidecar, storageAt } from '../object/sidecar.js';
 
+/** @import { Fields } from './record.js' */
+/** @import { Running } from './running.js' */
+
 /** @typedef {NonNullable<import('./options.js').Settings['archive']>} Settings */
 
 /** The least delay before a failed or interrupted upload is retried. */
@@ -95,7 +98,7 @@ export class Archive {
   #uploading;
 
   /**
-   * @param {import('./running.js').Running} running
+   * @param {Running} running
    * @param {Settings} settings
    */
   constructor(running, settings) {
@@ -198,7 +201,7 @@ export class Archive {
     this.#save({ uploadAt: Date.now() + Math.max(RETRY_MS, this.#settings.intervalMs) });
   }
 
-  /** @param {Partial<import('./record.js').Fields>} changes */
+  /** @param {Partial<Fields>} changes */
   #save(changes) {
     const running = this.#running;
     if (!running.host.runs) return;

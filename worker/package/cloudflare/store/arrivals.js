@@ -14,9 +14,10 @@ import { Code } from '../../client/error.js';
 import { REAL_TIME } from '../../client/time.js';
 import { ARRIVAL_MS } from './sequence.js';
 
+/** @import { Answer } from './calls.js' */
+/** @import { SequenceNumber } from './sequence.js' */
+
 /**
- * @typedef {import('./calls.js').Answer} Answer
- * @typedef {import('./sequence.js').SequenceNumber} SequenceNumber
  * @typedef {Pick<import('../../client/time.js').Timers, 'setTimeout'>} Timers
  * @typedef {object} Arrival
  * @property {number} number

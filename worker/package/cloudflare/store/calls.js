@@ -5,17 +5,19 @@ import { Code, EtcdError } from '../../client/error.js';
 import { shown } from '../../client/options.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 
+/** @import { Access, TokenLimits } from '../index.js' */
+
 /**
  * @typedef {import('../../http/json.js').Answer} Answer
  * @typedef {object} Caller
  * @property {string} store the store's name, which its object cannot find out by itself
- * @property {import('../index.js').Access} access
+ * @property {Access} access
  * @property {string} [prefix] the keys that it may read and write; set only for callers outside the
  *   Worker
  * @property {string} [readPrefix] further keys that it may read
  * @property {object} [claims] for the store's rule
  * @property {number} [expires] when the caller's token expires, in the unit of `Date.now`
- * @property {import('../index.js').TokenLimits} [limits] the limits of the caller's token
+ * @property {TokenLimits} [limits] the limits of the caller's token
  * @property {true} [hasChannel] whether `serveApi` has the option `socket`
  * @property {string} [user] the token of an etcd user
  * @property {string[]} [grantedLeases] set within the object: the leases granted for the `ttl` of

@@ -19,6 +19,9 @@ import { toText } from '../../client/bytes.js';
 import { putsOf } from '../../client/ttl.js';
 import { PUT, TXN, bytesOf, parseRequest } from './calls.js';
 
+/** @import { Answer } from './calls.js' */
+/** @import { Writer } from './writes.js' */
+
 /**
  * @typedef {object} Chain
  * @property {boolean} isOwn whether its writes come through `ownStore()`, or else through `store()`
@@ -171,9 +174,9 @@ export class Chains {
    * Finds the calls that may have made a write which has just arrived. Returns a function that
    * links the write to a chain once it is answered, or undefined if it cannot affect any chain.
    *
-   * @param {import('./writes.js').Writer} writer
+   * @param {Writer} writer
    * @param {string} path
-   * @returns {((body: string, answer: Promise<import('./calls.js').Answer>) => void) | undefined}
+   * @returns {((body: string, answer: Promise<Answer>) => void) | undefined}
    */
   trace({ store, prefix, isOwn = false }, path) {
     if (store === undefined || prefix !== undefined) return undefined;

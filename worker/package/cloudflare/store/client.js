@@ -17,7 +17,9 @@ import { NEEDS_UPLOAD, SNAPSHOT, checkName, resultOf } from './calls.js';
 import { Remote, errorOf } from './remote.js';
 import { StoreTransport } from './transport.js';
 
-/** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
+/** @import { CallOptions, ExportOptions } from '../../index.js' */
+/** @import { ReplaceOptions, Stores } from '../index.js' */
+/** @import { Caller } from './calls.js' */
 
 /** The lane of the calls that replace or delete all data. */
 const HISTORY = 'history';
@@ -29,8 +31,8 @@ export const store = taking('store', 3, (stores, name, options = {}) => {
 });
 
 /**
- * @param {import('../index.js').Stores} stores
- * @param {import('./calls.js').Caller} caller
+ * @param {Stores} stores
+ * @param {Caller} caller
  * @param {NonNullable<Parameters<typeof store>[2]>} options
  */
 export function clientOf(stores, caller, options) {
@@ -67,7 +69,7 @@ class StoreClient extends Client {
     this.#login = login;
   }
 
-  /** @param {import('../../index.js').CallOptions} [options] */
+  /** @param {CallOptions} [options] */
   async backup(options) {
     const signal = signalOfFile('backup', options);
     const login = this.#login && { name: this.#login.user, password: this.#login.password };
@@ -89,7 +91,7 @@ class StoreClient extends Client {
     return resultOf(await this.#remote.write(HISTORY, 'kvorumRestore', [pieces], more));
   }
 
-  /** @param {import('../../index.js').ExportOptions} [options] */
+  /** @param {ExportOptions} [options] */
   async export(options) {
     signalOfFile('export', options);
     const hash = new /** @type {any} */ (crypto).DigestStream('SHA-256');

@@ -9,6 +9,9 @@ import { REAL_TIME } from '../../client/time.js';
 import { Turns } from './turns.js';
 import { bytesOf, resultOf } from './calls.js';
 
+/** @import { Caller } from './calls.js' */
+/** @import { Running } from './running.js' */
+
 /** The most increments that may be queued in a store. */
 const WAITING_MAX = 10_000;
 /** An increment fails after this long if plain writes keep changing its key. */
@@ -21,12 +24,12 @@ export class Counters {
   #running;
   #turns = new Turns();
 
-  /** @param {import('./running.js').Running} running */
+  /** @param {Running} running */
   constructor(running) {
     this.#running = running;
   }
 
-  /** @param {import('./calls.js').Caller} caller @param {Record<string, any>} request */
+  /** @param {Caller} caller @param {Record<string, any>} request */
   async increment(caller, request) {
     const running = this.#running;
     const wanted = checkIncrement(toBase64(bytesOf(request.key)), request);

@@ -6,7 +6,7 @@ import { Effect } from '../../generated/constants.js';
 import { isBroken } from '../object/instances.js';
 import { TXN } from './calls.js';
 
-/** @typedef {import('../../generated/kvorum_worker.js').Exports} Wasm */
+/** @import { Exports as Wasm } from '../../generated/kvorum_worker.js' */
 
 /** The last result, cached because several steps of a call check the same request. */
 let last = { path: '', request: '', effect: Effect.Read };

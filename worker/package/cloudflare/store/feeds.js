@@ -8,6 +8,10 @@
 import { Code, EtcdError } from '../../client/error.js';
 import { WATCH } from './calls.js';
 
+/** @import { Services } from '../object/services.js' */
+/** @import { Answer } from './calls.js' */
+/** @import { Running } from './running.js' */
+
 /**
  * @typedef {object} Watcher
  * @property {string} create its request, without ID and revision
@@ -15,7 +19,7 @@ import { WATCH } from './calls.js';
  *   on"
  * @property {Feed} [feed]
  * @property {(text: string) => void} onAnswer
- * @property {(last: import('./calls.js').Answer) => void} end
+ * @property {(last: Answer) => void} end
  * @typedef {object} Feed
  * @property {string} name
  * @property {Set<Watcher>} watchers
@@ -23,7 +27,7 @@ import { WATCH } from './calls.js';
  * @property {number} from the feed has sent no event of this or a later revision
  * @property {number} next the feed has sent all events before this revision
  * @property {number} [askedAt] the time of its last progress request
- * @property {ReturnType<import('../object/services.js').Services['open']>} stream
+ * @property {ReturnType<Services['open']>} stream
  */
 
 /** The most feeds in a store. They are limited because each needs a session in the member. */
@@ -49,7 +53,7 @@ export class Feeds {
   #shared = new Map();
   #count = 0;
 
-  /** @param {import('./running.js').Running} running */
+  /** @param {Running} running */
   constructor(running) {
     this.#running = running;
   }
@@ -69,8 +73,7 @@ export class Feeds {
         Code.ResourceExhausted,
         `kvorum: the sockets of a store have at most ${FEEDS_MAX} different watches`,
       );
-    const onAnswer = (/** @type {import('./calls.js').Answer} */ answer) =>
-      this.#onAnswer(feed, answer);
+    const onAnswer = (/** @type {Answer} */ answer) => this.#onAnswer(feed, answer);
     const stream = this.#running.services.open(WATCH, onAnswer, user);
     /** @type {Feed} */
     const feed = { name, watchers: new Set(), from: next, next, stream };
@@ -106,7 +109,7 @@ export class Feeds {
     feed.stream.say('{"progress_request":{}}');
   }
 
-  /** @param {Feed} feed @param {import('./calls.js').Answer} answer */
+  /** @param {Feed} feed @param {Answer} answer */
   #onAnswer(feed, answer) {
     const { header, created, canceled, events } = JSON.parse(
       answer.code === 0 ? answer.text : '{"canceled":true}',

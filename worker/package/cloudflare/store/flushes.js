@@ -4,6 +4,9 @@
 import { sleep } from '../../client/pauses.js';
 import { REAL_TIME } from '../../client/time.js';
 
+/** @import { EventLoop } from '../object/event-loop.js' */
+/** @import { Resident } from './memory.js' */
+
 /** @typedef {{ flush(): void }} Multiplexer */
 
 /** The rate of messages with events, for all sockets together, above which events are batched. */
@@ -20,8 +23,8 @@ export class Flushes {
   #eventsDueAt = 0;
 
   /**
-   * @param {import('../object/event-loop.js').EventLoop} loop
-   * @param {Pick<import('./memory.js').Resident, 'hold'>} resident
+   * @param {EventLoop} loop
+   * @param {Pick<Resident, 'hold'>} resident
    */
   constructor(loop, resident) {
     this.#loop = loop;
@@ -57,7 +60,8 @@ export class Flushes {
       await (ms > 0 ? sleep(ms, REAL_TIME) : this.#loop.nextStep());
       const multiplexers = [...planned];
       planned.clear();
-      if (isPaced) this.#eventsDueAt = Date.now() + Math.floor(multiplexers.length / MESSAGES_PER_MS);
+      if (isPaced)
+        this.#eventsDueAt = Date.now() + Math.floor(multiplexers.length / MESSAGES_PER_MS);
       for (const one of multiplexers) one.flush();
     });
   }

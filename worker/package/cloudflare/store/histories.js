@@ -20,8 +20,11 @@ import {
 import { closeSocket } from './sockets.js';
 import { transfer } from './transfers.js';
 
-/** @typedef {import('./calls.js').Caller} Caller */
-/** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
+/** @import { ReplaceOptions } from '../index.js' */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Source } from './restore.js' */
+/** @import { Parts } from './running.js' */
+/** @import { Application, Starter } from './starter.js' */
 
 // The errors for the sockets of a restored and of a deleted store. Their codes matter: after
 // `OutOfRange`, `live()` reads its keys again, and after `NotFound` it ends.
@@ -50,9 +53,9 @@ export class Histories {
   #deletions = new Ending();
 
   /**
-   * @param {import('./running.js').Parts} parts
-   * @param {import('./starter.js').Application} application
-   * @param {import('./starter.js').Starter} starter
+   * @param {Parts} parts
+   * @param {Application} application
+   * @param {Starter} starter
    */
   constructor(parts, application, starter) {
     this.#parts = parts;
@@ -164,7 +167,7 @@ export class Histories {
    * Archives the store's data, and then replaces or deletes it. Returns the reason if the archive
    * lacks the last changes.
    *
-   * @param {import('./calls.js').Answer} reason
+   * @param {Answer} reason
    * @param {() => unknown} work
    * @param {ReplaceOptions} [options]
    */
@@ -202,7 +205,7 @@ export class Histories {
 
   /**
    * @param {string} name
-   * @param {import('./restore.js').Source} source
+   * @param {Source} source
    * @param {() => void} release
    * @param {ReplaceOptions} [options]
    */
@@ -236,7 +239,7 @@ export class Histories {
    * Stops the member, runs `work` while all other events are blocked, and closes all sockets with
    * `reason`.
    *
-   * @param {import('./calls.js').Answer} reason
+   * @param {Answer} reason
    * @param {() => unknown} work
    */
   async #whileStopped(reason, work) {

@@ -6,6 +6,9 @@ import { Code } from '../../client/error.js';
 import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { parseRequest } from './calls.js';
 
+/** @import { Answer } from './calls.js' */
+/** @import { Running } from './running.js' */
+
 /**
  * The number of leases at which new keys are refused. It must be below `SLEEPING_TTL_LEASES` in
  * crates/member/node/src/running/writes.rs, which bounds the memory.
@@ -25,7 +28,7 @@ export class LeaseCap {
   #pending = 0;
   #hasAppliedLog = false;
 
-  /** @param {import('./running.js').Running} running */
+  /** @param {Running} running */
   constructor(running) {
     this.#running = running;
   }
@@ -34,7 +37,7 @@ export class LeaseCap {
    * Sends a grant, unless it is for a new key and the store is at the cap.
    *
    * @param {string} body
-   * @param {() => Promise<import('./calls.js').Answer>} send
+   * @param {() => Promise<Answer>} send
    */
   async grant(body, send) {
     const request = body.includes(ENDS_WITH_KEYS) ? parseRequest(body) : {};

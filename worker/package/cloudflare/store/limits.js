@@ -6,7 +6,8 @@ import { CHECKED_LATER } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { bytesOf } from './calls.js';
 
-/** @typedef {import('../index.js').TokenLimits} TokenLimits */
+/** @import { TokenLimits } from '../index.js' */
+/** @import { PresenceRegistry } from './presence-registry.js' */
 
 const HOLDER_CHARACTERS = 256;
 /**
@@ -87,7 +88,7 @@ export class Rates {
   #buckets = new Map();
   #registry;
 
-  /** @param {import('./presence-registry.js').PresenceRegistry} registry */
+  /** @param {PresenceRegistry} registry */
   constructor(registry) {
     this.#registry = registry;
   }

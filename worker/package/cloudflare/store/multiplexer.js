@@ -18,9 +18,13 @@ import { Presence, needsLease } from './presence.js';
 import { hashOf } from './receipts.js';
 import { uploads } from './uploads.js';
 
+/** @import { Answer } from './calls.js' */
+/** @import { Watcher } from './feeds.js' */
+/** @import { Carrier, State as PresenceState } from './presence.js' */
+/** @import { Session } from './receipts.js' */
+/** @import { Connection } from './sockets.js' */
+
 /**
- * @typedef {import('./calls.js').Answer} Answer
- * @typedef {import('./presence.js').State} PresenceState
  * @typedef {{ id: number, path: string, body: string, until: number, acked: number, paced?: boolean, cancel?: number }} Request
  * @typedef {object} State
  * @property {string} session
@@ -74,9 +78,9 @@ export class Multiplexer {
   #connection;
   #running;
   #saved;
-  /** @type {import('./receipts.js').Session | undefined} */
+  /** @type {Session | undefined} */
   #session;
-  /** @type {Map<number, import('./feeds.js').Watcher & { isCreated: boolean, answered?: () => void }>} */
+  /** @type {Map<number, Watcher & { isCreated: boolean, answered?: () => void }>} */
   #watchers = new Map();
   /** @type {Map<number, { task: Presence, state?: PresenceState }>} */
   #presences = new Map();
@@ -89,7 +93,7 @@ export class Multiplexer {
    */
   #reported = 0;
 
-  /** @param {import('./sockets.js').Connection} connection @param {State} [state] */
+  /** @param {Connection} connection @param {State} [state] */
   constructor(connection, state) {
     this.#connection = connection;
     this.#running = connection.running;
@@ -268,7 +272,7 @@ export class Multiplexer {
     sessions.set(name, this.#connection);
   }
 
-  /** @param {Request} request @param {import('./receipts.js').Session} session */
+  /** @param {Request} request @param {Session} session */
   async #serve(request, session) {
     const { id, path, body, cancel } = request;
     if (Number.isSafeInteger(cancel)) return this.#cancel(Number(cancel));
@@ -392,7 +396,7 @@ export class Multiplexer {
   #addPresence(id, state) {
     const connection = this.#connection;
     const isListed = () => this.#presences.get(id) === entry;
-    /** @type {import('./presence.js').Carrier} */
+    /** @type {Carrier} */
     const carrier = {
       running: this.#running,
       caller: connection.caller,

@@ -5,14 +5,18 @@ import { Code, EtcdError } from '../../client/error.js';
 import { OBSERVE, parseRequest } from './calls.js';
 import { checkQueueName } from './waiter.js';
 
+/** @import { Services } from '../object/services.js' */
+/** @import { Answer } from './calls.js' */
+/** @import { Connection } from './sockets.js' */
+
 export class Observer {
   #connection;
   #state;
-  /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+  /** @type {ReturnType<Services['open']> | undefined} */
   #stream;
 
   /**
-   * @param {import('./sockets.js').Connection} connection
+   * @param {Connection} connection
    * @param {{ name: string, told?: string }} [state] `told` identifies the last leader that was
    *   sent, by the revisions of its key
    */
@@ -34,7 +38,7 @@ export class Observer {
     if (!state || connection.isClosed) return;
     this.#stream = connection.running.services.open(
       OBSERVE,
-      (/** @type {import('./calls.js').Answer} */ answer) => {
+      (/** @type {Answer} */ answer) => {
         if (answer.code !== 0) {
           connection.close(answer);
           return;

@@ -6,7 +6,8 @@ import { historyOf, milliseconds } from '../../host/history.js';
 import { QUOTA_MAX_BYTES } from '../object/limits.js';
 import { checkPrefix } from './calls.js';
 
-/** @typedef {import('../index.js').StoreOptions} StoreOptions */
+/** @import { ArchiveOptions, StoreOptions } from '../index.js' */
+
 /** @typedef {ReturnType<typeof settingsOf>} Settings */
 
 /** @type {Record<string, boolean>} */
@@ -88,7 +89,7 @@ function functionsOf(options) {
   return { allow, reactions, onFailure };
 }
 
-/** @param {import('../index.js').ArchiveOptions} archive */
+/** @param {ArchiveOptions} archive */
 function archiveOf(archive) {
   checkOptions("a store's archive", archive, {
     url: TEXT,

@@ -8,6 +8,8 @@ import { Remote, checkBinding } from './remote.js';
 import { refuse } from './serve.js';
 import { admission, checkOrigin } from './tokens.js';
 
+/** @import { PageOptions } from '../index.js' */
+
 const COOKIE = 'kvorum-page';
 /** The directory of the web UI's files among the assets. */
 const FILES = '/kvorum/';
@@ -69,7 +71,7 @@ const redirect = (path, headers) =>
   new Response(null, { status: 302, headers: { Location: path, ...headers } });
 
 /**
- * @param {import('../index.js').PageOptions['assets']} assets
+ * @param {PageOptions['assets']} assets
  * @param {URL} url
  */
 async function file(assets, url) {

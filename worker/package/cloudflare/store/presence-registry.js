@@ -12,6 +12,10 @@ import { checkExpiry, invalidToken, refusal } from './calls.js';
 import { PRESENCE_TABLE, readRenewal, writeRenewal } from './record.js';
 import { closeSocket } from './sockets.js';
 
+/** @import { Alarm } from './alarm.js' */
+/** @import { State } from './presence.js' */
+/** @import { Attachment } from './sockets.js' */
+
 /**
  * A socket counts as dead after this long without a ping. A page pings every 15 s, but a hidden one
  * only every minute.
@@ -39,8 +43,8 @@ const rounded = (ms) => Math.ceil(ms / 1000) * 1000;
 /**
  * The presences that a socket keeps.
  *
- * @param {import('./sockets.js').Attachment} attachment
- * @returns {import('./presence.js').State[]}
+ * @param {Attachment} attachment
+ * @returns {State[]}
  */
 function presencesOf({ path, state }) {
   if (state && path === CHANNEL) return [...new Map(state.presences).values()];
@@ -59,7 +63,7 @@ export class PresenceRegistry {
   #ctx;
   #alarm;
 
-  /** @param {ObjectState} ctx @param {import('./alarm.js').Alarm} alarm */
+  /** @param {ObjectState} ctx @param {Alarm} alarm */
   constructor(ctx, alarm) {
     this.#ctx = ctx;
     this.#alarm = alarm;
@@ -137,7 +141,10 @@ export class PresenceRegistry {
     return this.#run(query, Date.now(), limit).map(({ key }) => key);
   }
 
-  /** Compares the keys with the sockets, and sets the next alarm. Returns whether the member has work. */
+  /**
+   * Compares the keys with the sockets, and sets the next alarm. Returns whether the member has
+   * work.
+   */
   check() {
     if (this.isEmpty) return false;
     const now = Date.now();

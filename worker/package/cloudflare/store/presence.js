@@ -14,9 +14,14 @@ import { WATCH, bytesOf, parseRequest, resultOf } from './calls.js';
 import { PRESENCE_LEASE as LEASE } from './lease-change.js';
 import { deletionOf } from './rule.js';
 
-/** @typedef {import('./calls.js').Caller} Caller */
+/** @import { Services } from '../object/services.js' */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { PresenceRegistry } from './presence-registry.js' */
+/** @import { Running } from './running.js' */
+/** @import { Connection } from './sockets.js' */
+
 /** @typedef {{ key: string, id: string, heardAt: number }} State */
-/** @typedef {Pick<import('./sockets.js').Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or one stream of a multiplexer */
+/** @typedef {Pick<Connection, 'running' | 'caller' | 'isOpen' | 'save' | 'sendResult' | 'close'>} Carrier a socket, or one stream of a multiplexer */
 
 const LEASE_SECONDS = 24 * 3600;
 /** The limits for the key and the ID of a presence, which must fit into the socket's attachment. */
@@ -65,8 +70,8 @@ export class Presences {
   #sockets = new Map();
 
   /**
-   * @param {import('./running.js').Running} running
-   * @param {import('./presence-registry.js').PresenceRegistry} registry
+   * @param {Running} running
+   * @param {PresenceRegistry} registry
    */
   constructor(running, registry) {
     this.#running = running;
@@ -250,7 +255,7 @@ export class Presence {
   #all;
   #state;
   #hasAsked;
-  /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+  /** @type {ReturnType<Services['open']> | undefined} */
   #watch;
 
   /** @param {Carrier} connection @param {State} [state] */
@@ -335,7 +340,7 @@ export class Presence {
    */
   #watchKey(key, revision) {
     const connection = this.#connection;
-    const onAnswer = (/** @type {import('./calls.js').Answer} */ { code, text }) => {
+    const onAnswer = (/** @type {Answer} */ { code, text }) => {
       const { events, canceled } = code === 0 ? JSON.parse(text) : { events: 0, canceled: true };
       if (events || canceled) connection.close(KEY_LOST);
     };

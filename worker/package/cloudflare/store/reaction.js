@@ -7,6 +7,15 @@ import { kindOfText, oversizedRevision } from '../../client/error-kinds.js';
 import { WATCH } from './calls.js';
 import { changeOf } from './rule.js';
 
+/** @import { Reaction as Handler, StoreOptions } from '../index.js' */
+/** @import { Services } from '../object/services.js' */
+/** @import { Answer } from './calls.js' */
+/** @import { Brake, Chains } from './chains.js' */
+/** @import { Ending } from './ending.js' */
+/** @import { Expiries } from './expiries.js' */
+/** @import { ReactionCalls } from './reaction-calls.js' */
+/** @import { Running } from './running.js' */
+
 /**
  * @typedef {object} Cursor
  * @property {number} next the first revision that has not been handled completely
@@ -15,7 +24,7 @@ import { changeOf } from './rule.js';
  * @property {number} [gapAt] the revision of the last gap that was reported to the function
  * @property {Failure} [failure] the failure for the gap if there is one, or else for the next
  *   change
- * @property {import('./chains.js').Brake} [brake]
+ * @property {Brake} [brake]
  * @typedef {object} Failure
  * @property {number} count
  * @property {number} retryAt
@@ -23,14 +32,12 @@ import { changeOf } from './rule.js';
  * @property {string} [isolate] the ID of the isolate in which the call has failed
  * @property {string} [key] the key of the change, in base64
  * @typedef {object} Shared what the reactions of a store have in common
- * @property {import('./running.js').Running} running
- * @property {import('./ending.js').Ending} ending
- * @property {import('./reaction-calls.js').ReactionCalls} calls
- * @property {import('./chains.js').Chains} chains
- * @property {import('./expiries.js').Expiries} expiries
- * @property {import('../index.js').StoreOptions['onFailure']} onFailure
- * @typedef {import('./calls.js').Answer} Answer
- * @typedef {import('../index.js').Reaction} Handler
+ * @property {Running} running
+ * @property {Ending} ending
+ * @property {ReactionCalls} calls
+ * @property {Chains} chains
+ * @property {Expiries} expiries
+ * @property {StoreOptions['onFailure']} onFailure
  */
 
 /**
@@ -69,7 +76,7 @@ export class Reaction {
   /**
    * The watch of the prefix. Undefined during a pause.
    *
-   * @type {ReturnType<import('../object/services.js').Services['open']> | undefined}
+   * @type {ReturnType<Services['open']> | undefined}
    */
   #stream;
   /**
@@ -408,7 +415,7 @@ export class Reaction {
     console.error(`kvorum: the reaction to ${prefix} in store ${store} ${what}`, detail);
   }
 
-  /** @param {import('./chains.js').Brake} brake */
+  /** @param {Brake} brake */
   #slowDown(brake) {
     this.#move({ ...this.cursor, brake });
     this.#endWatch();

@@ -15,6 +15,11 @@ import { Expiries } from './expiries.js';
 import { Reaction } from './reaction.js';
 import { readCursors, readFields, writeCursors } from './record.js';
 
+/** @import { Answer } from './calls.js' */
+/** @import { Settings } from './options.js' */
+/** @import { Cursor, Shared } from './reaction.js' */
+/** @import { Parts, Running } from './running.js' */
+
 const [GUARD_MS, RETRY_MS] = [5000, 1000];
 /** The most cursors of removed reactions that are kept. */
 const REMOVED_MAX = 16;
@@ -24,14 +29,14 @@ const EMPTY = 1;
 export class Reactions {
   #running;
   #handlers;
-  /** @type {import('./reaction.js').Shared} */
+  /** @type {Shared} */
   #shared;
   /** @type {Promise<void> | undefined} */
   #started;
   /**
    * The saved cursors, by prefix.
    *
-   * @type {Map<string, import('./reaction.js').Cursor>}
+   * @type {Map<string, Cursor>}
    */
   #cursors;
   #prefixes;
@@ -47,9 +52,9 @@ export class Reactions {
   #isStopped = false;
 
   /**
-   * @param {import('./running.js').Running} running
-   * @param {import('./running.js').Parts} parts
-   * @param {import('./options.js').Settings} settings
+   * @param {Running} running
+   * @param {Parts} parts
+   * @param {Settings} settings
    */
   constructor(running, { ctx, ending, reactionCalls }, { reactions: handlers, onFailure }) {
     this.#running = running;
@@ -99,7 +104,7 @@ export class Reactions {
   /**
    * Adds the reactions that fail or are slowed down to the errors in an answer to `Status`.
    *
-   * @param {import('./calls.js').Answer} answer
+   * @param {Answer} answer
    */
   addToStatus({ code, text }) {
     const errors = this.#all.flatMap((reaction) => reaction.problem ?? []);
@@ -190,7 +195,7 @@ export class Reactions {
       for (const prefix of this.#prefixes.filter(isNew)) this.#move(prefix, cursor);
     }
     this.#all = this.#handlers.map(([prefix, handler]) => {
-      const cursor = /** @type {import('./reaction.js').Cursor} */ (this.#cursors.get(prefix));
+      const cursor = /** @type {Cursor} */ (this.#cursors.get(prefix));
       const save = (/** @type {typeof cursor} */ moved) => this.#move(prefix, moved);
       return new Reaction(this.#shared, { prefix, handler, cursor }, save);
     });
@@ -213,7 +218,7 @@ export class Reactions {
     return undefined;
   }
 
-  /** @param {string} prefix @param {import('./reaction.js').Cursor} cursor */
+  /** @param {string} prefix @param {Cursor} cursor */
   #move(prefix, cursor) {
     this.#cursors.set(prefix, cursor);
     this.save();

@@ -18,8 +18,10 @@ import { Turns } from './turns.js';
 import { refusal } from './calls.js';
 import { RECEIPTS_TABLE, schemaOf } from './record.js';
 
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Running } from './running.js' */
+
 /**
- * @typedef {import('./calls.js').Answer} Answer
  * @typedef {{ last: number, answers: Array<[number, Answer]>, at?: number }} Receipt it expires as
  *   if it had been saved at the time `at`
  * @typedef {{ name: string, unsaved: Receipt['answers'] }} Session `unsaved` are the answers of
@@ -89,7 +91,7 @@ export class Receipts {
   #hasTable;
   #rows = { count: 0, sweptAt: 0 };
 
-  /** @param {import('./running.js').Running} running */
+  /** @param {Running} running */
   constructor(running) {
     this.#running = running;
   }
@@ -106,7 +108,7 @@ export class Receipts {
    * The name of a session. It depends on the caller's rights and on the store's history, so that
    * neither another caller nor a restored store uses its receipts.
    *
-   * @param {import('./calls.js').Caller} caller
+   * @param {Caller} caller
    * @param {string} id
    */
   async nameOf({ access, prefix, readPrefix, claims }, id) {

@@ -3,6 +3,8 @@
 
 import { FILES_COLUMNS, PAGES_COLUMNS, Tables } from '../object/tables.js';
 
+/** @import { Cursor } from './reaction.js' */
+
 const PREFIX = 'kvorum_';
 /** The ids of the rows. */
 const [FIELDS, UPKEEP, MEMBER_ALARM, RENEWAL, CURSORS] = [1, 2, 3, 4, 5];
@@ -101,7 +103,7 @@ export const readRenewal = (ctx) => readRow(ctx, RENEWAL);
 export const writeRenewal = (ctx, record) => writeRow(ctx, RENEWAL, record);
 
 /**
- * @typedef {Array<[string, import('./reaction.js').Cursor]>} Cursors the cursors of the reactions,
+ * @typedef {Array<[string, Cursor]>} Cursors the cursors of the reactions,
  *   by prefix
  */
 

@@ -16,7 +16,9 @@ import { isRefusedByPlatform } from '../object/platform-errors.js';
 import { CALLER_HEADER, MARKER, WATCH, checkName } from './calls.js';
 import { ARRIVAL_MS, Sequence } from './sequence.js';
 
-/** @typedef {import('./calls.js').Caller} Caller */
+/** @import { Placement, Stores } from '../index.js' */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { SequenceNumber } from './sequence.js' */
 
 /** The first compatibility date with RPC. */
 const OLDEST_DATE = '2024-04-03';
@@ -26,7 +28,7 @@ const NO_STORE = /does not implement the method|does not support RPC/;
 const FOLLOW_UP_MS = 500;
 const OTHER_REQUEST = /Cannot perform I\/O on behalf of a different/;
 
-/** @param {import('../index.js').Stores} stores */
+/** @param {Stores} stores */
 export function checkBinding(stores) {
   if (typeof stores?.idFromName !== 'function') {
     throw new TypeError(
@@ -48,9 +50,9 @@ export class Remote {
   #sequence = new Sequence((sequenceNumber) => this.#followUp(sequenceNumber));
 
   /**
-   * @param {import('../index.js').Stores} stores
+   * @param {Stores} stores
    * @param {Caller} caller
-   * @param {import('../index.js').Placement} placement
+   * @param {Placement} placement
    */
   constructor(stores, caller, { locationHint }) {
     checkBinding(stores);
@@ -75,7 +77,7 @@ export class Remote {
    * @param {string} method
    * @param {unknown[]} args
    * @param {string} [user]
-   * @returns {Promise<import('./calls.js').Answer>}
+   * @returns {Promise<Answer>}
    */
   async call(method, args, user = this.#caller.user) {
     const shared = (this.#shared ??= { stub: this.#stub(), calls: 0 });
@@ -208,7 +210,7 @@ export class Remote {
    * Asks for the answer to a write that is waiting in the object. It retries if the object is
    * overloaded, because that refusal says nothing about the write's outcome.
    *
-   * @param {import('./sequence.js').SequenceNumber} sequenceNumber
+   * @param {SequenceNumber} sequenceNumber
    */
   async #followUp(sequenceNumber) {
     for (let pauseMs = FOLLOW_UP_MS; ; pauseMs *= 2) {

@@ -14,6 +14,11 @@ import { newFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
 import { loadMember, loadSidecar } from '../object/modules.js';
 
+/** @import { Restore } from '../../generated/kvorum_worker.js' */
+/** @import { EventLoop } from '../object/event-loop.js' */
+/** @import { SqlFiles } from '../object/files.js' */
+/** @import { Parts, Running } from './running.js' */
+
 /** The names of the temporary files of a restore. */
 const BACKUP = 'incoming-backup';
 const STORE = 'incoming-store';
@@ -31,9 +36,6 @@ const STALLED = `kvorum: the stream of the backup has sent nothing for ${STALL_M
 /** The field `HistoryPartResponse.rows` in crates/member/api/src/history.rs. */
 const ROWS = 2;
 
-/** @typedef {import('../../generated/kvorum_worker.js').Restore} Restore */
-/** @typedef {import('../object/files.js').SqlFiles} SqlFiles */
-/** @typedef {import('../object/event-loop.js').EventLoop} EventLoop */
 /** @typedef {(store: Restore, files: SqlFiles, loop: EventLoop) => Promise<void>} Source */
 
 /** @param {ObjectState} ctx @param {ReadableStream<Uint8Array>} stream @returns {Source} */
@@ -165,7 +167,7 @@ export const fromArchive = (env, settings, name, moment) => async (store, _, loo
  * Returns the revision of a restored store, once its overdue keys have expired. It retries after a
  * timeout, because expiring very many keys takes longer than one request may wait.
  *
- * @param {import('./running.js').Running} running
+ * @param {Running} running
  */
 export async function revisionAfterExpiry(running) {
   for (;;) {
@@ -185,7 +187,7 @@ export async function revisionAfterExpiry(running) {
  * Removes the files of a failed or interrupted restore. If the store did not exist before, its
  * tables are dropped too, once they are swept, so that it causes no storage costs.
  *
- * @param {import('./running.js').Parts} parts
+ * @param {Parts} parts
  */
 export function removeIncoming({ ctx, tables, upkeep, alarm }) {
   if (!tables.exist && !schemaOf(ctx, 'kvorum_files')) return;
@@ -205,7 +207,7 @@ export function removeIncoming({ ctx, tables, upkeep, alarm }) {
  * Writes the new store's file. Returns a function that atomically swaps it for the old files. The
  * member must be stopped before that is called.
  *
- * @param {import('./running.js').Parts} parts
+ * @param {Parts} parts
  * @param {string} name
  * @param {import('./options.js').Settings} settings
  * @param {Source} source

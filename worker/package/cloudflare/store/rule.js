@@ -15,8 +15,11 @@ import { shortensLife } from './lease-change.js';
 import { RuleReads } from './rule-reads.js';
 import { canonical, denied } from './scope.js';
 
+/** @import { StoreOptions } from '../index.js' */
+/** @import { Caller } from './calls.js' */
+/** @import { Running } from './running.js' */
+
 /**
- * @typedef {import('./calls.js').Caller} Caller
  * @typedef {Record<string, any>} Message a part of a request or an answer, in etcd's JSON
  *
  * @typedef {object} Step an operation of the dry run: a read, or a transaction
@@ -154,8 +157,8 @@ export class Rule {
   #allow;
 
   /**
-   * @param {import('./running.js').Running} running
-   * @param {NonNullable<import('../index.js').StoreOptions['allow']>} allow
+   * @param {Running} running
+   * @param {NonNullable<StoreOptions['allow']>} allow
    */
   constructor(running, allow) {
     this.#running = running;

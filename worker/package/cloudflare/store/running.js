@@ -30,9 +30,18 @@ import { Sockets } from './sockets.js';
 import { transfer } from './transfers.js';
 import { Writes } from './writes.js';
 
-/** @typedef {import('./calls.js').Caller} Caller */
-/** @typedef {import('./options.js').Settings} Settings */
-/** @typedef {import('./record.js').Fields} Fields */
+/** @import { EventLoop } from '../object/event-loop.js' */
+/** @import { Tables } from '../object/tables.js' */
+/** @import { Alarm } from './alarm.js' */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Ending } from './ending.js' */
+/** @import { Rates } from './limits.js' */
+/** @import { Resident } from './memory.js' */
+/** @import { Settings } from './options.js' */
+/** @import { PresenceRegistry } from './presence-registry.js' */
+/** @import { ReactionCalls } from './reaction-calls.js' */
+/** @import { Fields } from './record.js' */
+/** @import { Upkeep } from './upkeep.js' */
 
 /** The session of all calls in `Services`. */
 const CALLS = 1;
@@ -52,7 +61,7 @@ const IDLE_WRITES = [Effect.Deletion, Effect.Renewal];
 const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
 const [GRANT, STATUS] = ['/v3/lease/grant', '/v3/maintenance/status'];
 
-/** @param {import('../object/tables.js').Tables} tables */
+/** @param {Tables} tables */
 export const openFiles = (tables) => new SqlFiles(tables, DATABASE_BYTES);
 
 /** @param {Fields} fields @param {Settings} settings */
@@ -71,15 +80,15 @@ export const memberOptions = ({ token }, { limits, archive }) => ({
  * @typedef {object} Parts the parts of an object that outlive its member
  * @property {ObjectState} ctx
  * @property {Record<string, any>} env
- * @property {import('../object/tables.js').Tables} tables
- * @property {import('../object/event-loop.js').EventLoop} loop
- * @property {import('./upkeep.js').Upkeep} upkeep
- * @property {import('./memory.js').Resident} resident
- * @property {import('./presence-registry.js').PresenceRegistry} registry
- * @property {import('./limits.js').Rates} rates
- * @property {import('./alarm.js').Alarm} alarm
- * @property {import('./ending.js').Ending} ending
- * @property {import('./reaction-calls.js').ReactionCalls} reactionCalls
+ * @property {Tables} tables
+ * @property {EventLoop} loop
+ * @property {Upkeep} upkeep
+ * @property {Resident} resident
+ * @property {PresenceRegistry} registry
+ * @property {Rates} rates
+ * @property {Alarm} alarm
+ * @property {Ending} ending
+ * @property {ReactionCalls} reactionCalls
  */
 
 /**
@@ -230,7 +239,7 @@ export class Running {
    * @param {string} path
    * @param {string} body
    * @param {number} [deadline] the time after which a write that was held back is not made
-   * @returns {Promise<import('./calls.js').Answer>}
+   * @returns {Promise<Answer>}
    */
   call(caller, path, body, deadline) {
     const { id, request } = splitId(body);
@@ -279,7 +288,7 @@ export class Running {
    * @param {string} body
    * @param {string} [user]
    * @param {boolean} [isOwn] whether the call is from `ownStore()`
-   * @returns {Promise<import('./calls.js').Answer>}
+   * @returns {Promise<Answer>}
    */
   async ask(path, body, user, isOwn) {
     const { ending, reactionCalls } = this.#parts;
@@ -371,7 +380,9 @@ export class Running {
     return upkeep.steps.isIdle && !this.sockets.isBusy ? 'resting' : 'resumable';
   }
 
-  /** Frees the member as a crash would. This runs in an event of another object, so it does no I/O. */
+  /**
+   * Frees the member as a crash would. This runs in an event of another object, so it does no I/O.
+   */
   abandon() {
     this.#isAbandoned = true;
     this.#files.detach();
@@ -467,5 +478,5 @@ export class Running {
   }
 }
 
-/** @param {import('./calls.js').Answer} answer */
+/** @param {Answer} answer */
 const kindOfAnswer = ({ code, text }) => (code === 0 ? undefined : kindOfText(text, code));

@@ -17,6 +17,9 @@ import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
 import { bytesOf, checkExpiry, fieldOf, leaseId, parseRequest } from './calls.js';
 import { checkSize } from './limits.js';
 
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Rates } from './limits.js' */
+
 /**
  * The deepest nesting that is rebuilt. It exceeds the member's limit, so that the caller normally
  * gets the member's own error.
@@ -89,7 +92,7 @@ class Rebuilder {
   #mayWrite;
   #limits;
 
-  /** @param {Partial<import('./calls.js').Caller>} caller */
+  /** @param {Partial<Caller>} caller */
   constructor({ prefix = '', readPrefix = prefix, access, limits }) {
     this.#writable = [toBytes(prefix)];
     this.#readable = [...new Set([prefix, readPrefix])].map(toBytes);
@@ -301,11 +304,11 @@ async function ownedLease(upper, prefix, secret) {
 /**
  * Returns the request that the member gets, or throws if the caller may not make it.
  *
- * @param {import('./calls.js').Caller} caller
+ * @param {Caller} caller
  * @param {string} path
  * @param {string} body
  * @param {string} secret
- * @param {import('./limits.js').Rates} rates
+ * @param {Rates} rates
  */
 export async function confineRequest(caller, path, body, secret, rates) {
   checkExpiry(caller);
@@ -330,9 +333,9 @@ export async function confineRequest(caller, path, body, secret, rates) {
  * Removes the keys outside the caller's prefix from the answer to `TimeToLive`. The Worker may have
  * attached any key to the caller's lease.
  *
- * @param {import('./calls.js').Caller} caller
+ * @param {Caller} caller
  * @param {string} path
- * @param {import('./calls.js').Answer} answer
+ * @param {Answer} answer
  */
 export function confineAnswer({ prefix }, path, { code, text }) {
   if (!prefix || code !== 0 || !TIME_TO_LIVE.test(path)) return { code, text };

@@ -8,8 +8,9 @@
 
 import { unknownOutcome } from '../../client/outcome.js';
 
+/** @import { Answer } from './calls.js' */
+
 /**
- * @typedef {import('./calls.js').Answer} Answer
  * @typedef {{ client: string, lane: string, number: number, after?: number }} SequenceNumber
  * @typedef {{ number: number, previous?: Write, calledAt: number, hasEnded: boolean }} Write
  */

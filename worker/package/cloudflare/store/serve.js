@@ -30,6 +30,8 @@ import { Remote, checkBinding, errorOf, hangUp } from './remote.js';
 import { padded } from '../object/padding.js';
 import { SCOPE_OPTIONS, admission } from './tokens.js';
 
+/** @import { ApiOptions } from '../index.js' */
+
 const API_PATH = /^.*\/v3(?:beta)?(\/.+)$|\/(health|version)$/;
 const LASTING = /\/(watch|observe|lock|campaign)$/;
 const CORS = {
@@ -124,7 +126,7 @@ export async function serveApi(request, stores, options) {
 /**
  * The life of a socket by the option `socket`; 0 if there is none.
  *
- * @param {import('../index.js').ApiOptions['socket']} option
+ * @param {ApiOptions['socket']} option
  */
 function socketLifeMs(option = false) {
   if (typeof option === 'boolean') return option ? 1000 * SOCKET_SECONDS : 0;

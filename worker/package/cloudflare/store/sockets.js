@@ -41,11 +41,13 @@ import { uploads } from './uploads.js';
 import { Waiter } from './waiter.js';
 import { Watches } from './watches.js';
 
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Resident } from './memory.js' */
+/** @import { Running } from './running.js' */
+
 /**
- * @typedef {import('./calls.js').Answer} Answer
- * @typedef {import('./running.js').Running} Running
  * @typedef {object} Attachment
- * @property {import('./calls.js').Caller} caller
+ * @property {Caller} caller
  * @property {string} path
  * @property {number} unread the characters that are sent, and not known to be read
  * @property {{ text: string, unread: number, sentAt: number }} [marker] the marker that has not
@@ -104,7 +106,7 @@ const ATTACHMENT_BYTES = 16 * 1024;
  */
 const closedByStore = new WeakSet();
 
-/** @param {ObjectState} ctx @param {import('./calls.js').Caller} caller @param {string} path */
+/** @param {ObjectState} ctx @param {Caller} caller @param {string} path */
 export function acceptSocket(ctx, caller, path) {
   // Check the option here too, because a Worker of an earlier release forwards any path.
   if (path === CHANNEL && !caller.hasChannel) throw noChannel();
@@ -219,7 +221,7 @@ export class Sockets {
    */
   #waiting = { bytes: 0, countedAt: 0 };
 
-  /** @param {Running} running @param {import('./memory.js').Resident} resident */
+  /** @param {Running} running @param {Resident} resident */
   constructor(running, resident) {
     this.#running = running;
     this.flushes = new Flushes(running.loop, resident);

@@ -10,6 +10,8 @@ import { migrate, readFields } from './record.js';
 import { removeIncoming } from './restore.js';
 import { Running } from './running.js';
 
+/** @import { Parts } from './running.js' */
+
 /**
  * @typedef {object} Application what a subclass of `Store` may override, so each use reads it anew
  * @property {import('../index.js').Store['options']} options
@@ -60,7 +62,7 @@ export class Starter {
   #isReplacing;
 
   /**
-   * @param {import('./running.js').Parts} parts
+   * @param {Parts} parts
    * @param {Application} application
    * @param {Error | undefined} defect
    * @param {() => boolean} isReplacing whether a restore may be writing its files, which a start

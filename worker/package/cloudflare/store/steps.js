@@ -7,6 +7,9 @@
 import { REAL_TIME } from '../../client/time.js';
 import { POLL_MS } from './memory-queue.js';
 
+/** @import { EventLoop, Step } from '../object/event-loop.js' */
+/** @import { Resident } from './memory.js' */
+
 /**
  * The number of steps since the last event at which work counts as long, and the number at which it
  * pauses.
@@ -37,13 +40,13 @@ export class Steps {
   /**
    * The steps that are queued in the event loop.
    *
-   * @type {Set<import('../object/event-loop.js').Step>}
+   * @type {Set<Step>}
    */
   #planned = new Set();
 
   /**
-   * @param {import('../object/event-loop.js').EventLoop} loop
-   * @param {import('./memory.js').Resident} resident
+   * @param {EventLoop} loop
+   * @param {Resident} resident
    * @param {object} owner
    * @param {(isLong: boolean) => void} owner.review is called before and after each step
    * @param {() => void} owner.paused is called when the steps of one event are used up
@@ -80,7 +83,10 @@ export class Steps {
     this.#resume();
   }
 
-  /** Lets the steps run within the application's `blockConcurrencyWhile`, where a call may wait for them. */
+  /**
+   * Lets the steps run within the application's `blockConcurrencyWhile`, where a call may wait for
+   * them.
+   */
   shareWithCaller() {
     for (const planned of this.#planned) this.#loop.share(planned);
   }

@@ -46,15 +46,17 @@ import { IN_TRANSACTION, watchTransactions } from './transactions.js';
 import { backUp, transfer } from './transfers.js';
 import { Upkeep } from './upkeep.js';
 
-/** @typedef {import('./calls.js').Caller} Caller */
-/** @typedef {import('./sequence.js').SequenceNumber} SequenceNumber */
-/** @typedef {import('../index.js').ReplaceOptions} ReplaceOptions */
+/** @import { ReplaceOptions } from '../index.js' */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Parts } from './running.js' */
+/** @import { SequenceNumber } from './sequence.js' */
+/** @import { Application } from './starter.js' */
 
 /** How long a closed socket's remaining requests get to finish. */
 const LAST_REQUESTS_MS = 2000;
 
 export class Store extends DurableObject {
-  /** @type {import('./running.js').Parts} */
+  /** @type {Parts} */
   #parts;
   #arrivals = new Arrivals();
   #lanes = new Lanes();
@@ -98,7 +100,7 @@ export class Store extends DurableObject {
       ending: new Ending(),
       reactionCalls: new ReactionCalls(),
     };
-    /** @type {import('./starter.js').Application} */
+    /** @type {Application} */
     const application = { options: (name) => this.options(name), env: () => this.env };
     this.#starter = new Starter(this.#parts, application, defect, () => this.#histories.isBusy);
     this.#histories = new Histories(this.#parts, application, this.#starter);
@@ -176,7 +178,7 @@ export class Store extends DurableObject {
    *
    * @param {Caller} caller
    * @param {SequenceNumber} sequenceNumber
-   * @param {() => Promise<import('./calls.js').Answer>} begin
+   * @param {() => Promise<Answer>} begin
    * @param {{ hasStream?: boolean }} [options]
    */
   #beginAt(caller, sequenceNumber, begin, options) {

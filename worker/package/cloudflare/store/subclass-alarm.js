@@ -4,6 +4,8 @@
 
 import { schemaOf } from './record.js';
 
+/** @import { Alarm } from './alarm.js' */
+
 /**
  * @typedef {{ isRetry?: boolean, retryCount?: number }} AlarmInfo
  * @typedef {(info?: AlarmInfo) => unknown} Handler
@@ -30,7 +32,7 @@ export class SubclassAlarm {
    */
   ringStore;
 
-  /** @param {ObjectState} ctx @param {import('./alarm.js').Alarm} alarm @param {Handler} handler */
+  /** @param {ObjectState} ctx @param {Alarm} alarm @param {Handler} handler */
   constructor(ctx, alarm, handler) {
     this.#ctx = ctx;
     this.#alarm = alarm;

@@ -14,7 +14,7 @@ import { OTHER_ORIGIN, isFromOtherOrigin } from '../../http/routes.js';
 import { bytesOf, checkExpiry, checkName, checkPrefix, invalidToken } from './calls.js';
 import { checkLimits } from './limits.js';
 
-/** @typedef {import('./calls.js').Caller} Caller */
+/** @import { Caller } from './calls.js' */
 
 const AUDIENCE = 'kvorum';
 const HMAC = { name: 'HMAC', hash: 'SHA-256' };

@@ -4,9 +4,10 @@
 import { Code } from '../../client/error.js';
 import { errorLine } from '../../http/json.js';
 
-/** @typedef {import('./running.js').Parts} Parts */
-/** @typedef {import('./running.js').Running} Running */
-/** @typedef {Parameters<import('./memory.js').Resident['beginTransfer']>[0]} Kind */
+/** @import { Resident } from './memory.js' */
+/** @import { Parts, Running } from './running.js' */
+
+/** @typedef {Parameters<Resident['beginTransfer']>[0]} Kind */
 
 /** A backup or an upload that ends within this time needs no alarm. */
 const QUIET_MS = 1000;

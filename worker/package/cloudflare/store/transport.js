@@ -7,7 +7,8 @@ import { Code, EtcdError } from '../../client/error.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import { resultOf, tooLarge, waits } from './calls.js';
 
-/** @typedef {import('../../client/transport.js').Transport} Transport */
+/** @import { Transport } from '../../client/transport.js' */
+/** @import { Remote } from './remote.js' */
 
 /** @implements {Transport} */
 export class StoreTransport {
@@ -27,7 +28,7 @@ export class StoreTransport {
   #streams = new Set();
   #isClosed = false;
 
-  /** @param {import('./remote.js').Remote} remote */
+  /** @param {Remote} remote */
   constructor(remote) {
     this.#remote = remote;
   }

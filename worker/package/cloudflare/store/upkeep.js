@@ -13,6 +13,12 @@ import { REAL_TIME } from '../../client/time.js';
 import { readUpkeep, writeUpkeep } from './record.js';
 import { Steps } from './steps.js';
 
+/** @import { EventLoop } from '../object/event-loop.js' */
+/** @import { Tables } from '../object/tables.js' */
+/** @import { Alarm } from './alarm.js' */
+/** @import { Resident } from './memory.js' */
+/** @import { UpkeepRecord } from './record.js' */
+
 const [PULSE_MS, BACKOFF_MAX_MS] = [2000, 3_600_000];
 
 /**
@@ -33,7 +39,7 @@ export class Upkeep {
   #ctx;
   #tables;
   #alarm;
-  /** @type {import('./record.js').UpkeepRecord | undefined} */
+  /** @type {UpkeepRecord | undefined} */
   #record;
   #finishedJobs = 0;
   #hasProgressed = false;
@@ -49,10 +55,10 @@ export class Upkeep {
 
   /**
    * @param {ObjectState} ctx
-   * @param {import('../object/tables.js').Tables} tables
-   * @param {import('./memory.js').Resident} resident
-   * @param {import('./alarm.js').Alarm} alarm
-   * @param {import('../object/event-loop.js').EventLoop} loop
+   * @param {Tables} tables
+   * @param {Resident} resident
+   * @param {Alarm} alarm
+   * @param {EventLoop} loop
    */
   constructor(ctx, tables, resident, alarm, loop) {
     this.#ctx = ctx;
@@ -204,7 +210,7 @@ export class Upkeep {
     if (at < (this.#alarm.memberAt ?? Infinity)) this.#alarm.wakeAt(at);
   }
 
-  /** @param {Partial<import('./record.js').UpkeepRecord>} changes */
+  /** @param {Partial<UpkeepRecord>} changes */
   #save(changes) {
     const [before, after] = [this.#saved, { ...this.#saved, ...changes }];
     if (

@@ -18,6 +18,11 @@ import {
 } from './calls.js';
 import { deletionOf } from './rule.js';
 
+/** @import { Services } from '../object/services.js' */
+/** @import { Answer } from './calls.js' */
+/** @import { Connection } from './sockets.js' */
+/** @import { Writer } from './writes.js' */
+
 /**
  * @typedef {object} QueuedKey a key in the queue
  * @property {string} name
@@ -61,7 +66,7 @@ export class Waiter {
   /** Ends the present wait for a deletion. */
   #interrupt = () => {};
 
-  /** @param {import('./sockets.js').Connection} connection @param {QueuedKey} [queuedKey] */
+  /** @param {Connection} connection @param {QueuedKey} [queuedKey] */
   constructor(connection, queuedKey) {
     this.#connection = connection;
     this.#queuedKey = queuedKey;
@@ -169,13 +174,13 @@ export class Waiter {
   async #deletion(keys, revision) {
     if (!this.#queuedKey) return;
     const { running, caller } = this.#connection;
-    /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+    /** @type {ReturnType<Services['open']> | undefined} */
     let stream;
     await new Promise((resolve, reject) => {
       this.#interrupt = () => resolve(undefined);
       stream = running.services.open(
         WATCH,
-        (/** @type {import('./calls.js').Answer} */ { code, text }) => {
+        (/** @type {Answer} */ { code, text }) => {
           const response = code === 0 ? JSON.parse(text) : {};
           if (response.events || response.compact_revision) resolve(undefined);
           else if (code !== 0 || response.canceled)
@@ -196,7 +201,7 @@ export class Waiter {
     return resultOf(await running.ask(TXN, JSON.stringify(txn), caller.user));
   }
 
-  /** @param {import('./writes.js').Writer} writer @param {string} path @param {object} request */
+  /** @param {Writer} writer @param {string} path @param {object} request */
   async #write(writer, path, request) {
     const { writes } = this.#connection.running;
     return resultOf(await writes.submit(writer, path, JSON.stringify(request)));

@@ -4,6 +4,10 @@
 import { Code, EtcdError } from '../../client/error.js';
 import { WATCH, fieldOf, parseRequest } from './calls.js';
 
+/** @import { Services } from '../object/services.js' */
+/** @import { Answer } from './calls.js' */
+/** @import { Connection } from './sockets.js' */
+
 /**
  * @typedef {object} Watch
  * @property {string} id
@@ -36,7 +40,7 @@ export class Watches {
   bytes;
   #connection;
   #watches;
-  /** @type {ReturnType<import('../object/services.js').Services['open']> | undefined} */
+  /** @type {ReturnType<Services['open']> | undefined} */
   #stream;
   /**
    * The watches whose creation is not confirmed yet.
@@ -47,7 +51,7 @@ export class Watches {
   /** Whether the client waits for the answer to a progress request of its own. */
   #wantsProgress = false;
 
-  /** @param {import('./sockets.js').Connection} connection @param {Watch[]} watches */
+  /** @param {Connection} connection @param {Watch[]} watches */
   constructor(connection, watches = []) {
     this.#connection = connection;
     this.#watches = watches;
@@ -148,7 +152,7 @@ export class Watches {
     const connection = this.#connection;
     this.#stream ??= connection.running.services.open(
       WATCH,
-      (/** @type {import('./calls.js').Answer} */ answer) => {
+      (/** @type {Answer} */ answer) => {
         if (answer.code === 0) this.#onAnswer(answer.text);
         else connection.close(answer);
       },

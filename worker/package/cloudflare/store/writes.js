@@ -12,9 +12,13 @@ import { WRITE, putsOf, withLeases } from '../../client/ttl.js';
 import { PUT, TXN, refusal, resultOf } from './calls.js';
 import { Rule } from './rule.js';
 
+/** @import { Client } from '../../index.js' */
+/** @import { StoreOptions } from '../index.js' */
+/** @import { Answer, Caller } from './calls.js' */
+/** @import { Chains } from './chains.js' */
+/** @import { Running } from './running.js' */
+
 /**
- * @typedef {import('./calls.js').Answer} Answer
- * @typedef {import('./calls.js').Caller} Caller
  * @typedef {Pick<Caller, 'user'> & Partial<Caller>} Writer a caller, or the store itself
  * @typedef {(request: string) => Promise<Answer>} Send
  */
@@ -43,9 +47,9 @@ export class Writes {
   #pending = new Set();
 
   /**
-   * @param {import('./running.js').Running} running
-   * @param {import('../index.js').StoreOptions['allow']} allow
-   * @param {import('./chains.js').Chains} [chains]
+   * @param {Running} running
+   * @param {StoreOptions['allow']} allow
+   * @param {Chains} [chains]
    */
   constructor(running, allow, chains) {
     this.#chains = chains;
@@ -102,7 +106,7 @@ export class Writes {
       /**
        * Makes the calls for the leases. They change no key, so they bypass the order of writes.
        *
-       * @type {import('../../index.js').Client['call']}
+       * @type {Client['call']}
        */
       async call(name, message) {
         const body = JSON.stringify(message);
