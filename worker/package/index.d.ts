@@ -891,15 +891,6 @@ export interface OpenOptions {
   token?: string;
 }
 
-/**
- * Removes the member of `open({ join })` from its cluster, deletes its copy, and ends its clients in all
- * tabs. Without the cluster it fails, and deletes nothing.
- * ```js
- * await leave(etcd);
- * ```
- */
-export function leave(client: Client): Promise<void>;
-
 /** The cluster to follow. If it checks logins, the user needs the role root. */
 export interface FollowOptions extends Pick<ConnectOptions, 'user' | 'password' | 'ca' | 'cert' | 'key'> {
   /** The client URLs of its members. */
@@ -964,16 +955,6 @@ export type SessionTokenSource = () => string | null | PromiseLike<string | null
 export type User = Pick<ConnectOptions, 'token' | 'user' | 'password' | 'headers'>;
 
 /**
- * Changes the user of a client that `connect` has returned, or logs out with `null`. Unanswered
- * writes fail, presences and the renewals of leases end, and live views drop their keys.
- *
- * @example
- * setUser(etcd, null);        // all calls now fail with Code.Unauthenticated
- * setUser(etcd, { token });   // live views read their keys again
- */
-export function setUser(etcd: Client, user: User | null): void;
-
-/**
  * Starts a cluster in this process. Resolves when it accepts writes. It keeps all history until you call
  * `compact`.
  * ```js
@@ -1025,12 +1006,6 @@ export interface RestoreStoreOptions
 }
 
 /**
- * Restores a backup into a new directory, for `openStore`. If that fails or is cut off, the
- * directory does not open, and you can try again. Only with `replace` may it hold a store already.
- */
-export function restoreStore(options: RestoreStoreOptions): Promise<void>;
-
-/**
  * Starts a single member that compacts its own history, and whose leases also expire while it is
  * closed. In a browser, all tabs share it.
  * ```js
@@ -1039,18 +1014,43 @@ export function restoreStore(options: RestoreStoreOptions): Promise<void>;
  */
 export function openStore(options: OpenStoreOptions): Promise<LocalStoreClient>;
 
-/** In a browser: deletes a directory. Its clients in all tabs then fail with `Code.DataLoss`. */
-export function deleteDirectory(dir: string): Promise<void>;
-
-/** Asks the browser not to evict this site's data, and returns whether it agrees. False elsewhere. */
-export function persistStorage(): Promise<boolean>;
-
 /**
  * Returns a client for a server, which can also be etcd itself: `connect('http://127.0.0.1:2379')`.
  * If there are several addresses, they must belong to one cluster, and the client uses one that it
  * can reach.
  */
 export function connect(urls: string | string[], options?: ConnectOptions): Client;
+
+/**
+ * Changes the user of a client that `connect` has returned, or logs out with `null`. Unanswered
+ * writes fail, presences and the renewals of leases end, and live views drop their keys.
+ *
+ * @example
+ * setUser(etcd, null);        // all calls now fail with Code.Unauthenticated
+ * setUser(etcd, { token });   // live views read their keys again
+ */
+export function setUser(etcd: Client, user: User | null): void;
+
+/**
+ * Removes the member of `open({ join })` from its cluster, deletes its copy, and ends its clients in all
+ * tabs. Without the cluster it fails, and deletes nothing.
+ * ```js
+ * await leave(etcd);
+ * ```
+ */
+export function leave(client: Client): Promise<void>;
+
+/**
+ * Restores a backup into a new directory, for `openStore`. If that fails or is cut off, the
+ * directory does not open, and you can try again. Only with `replace` may it hold a store already.
+ */
+export function restoreStore(options: RestoreStoreOptions): Promise<void>;
+
+/** In a browser: deletes a directory. Its clients in all tabs then fail with `Code.DataLoss`. */
+export function deleteDirectory(dir: string): Promise<void>;
+
+/** Asks the browser not to evict this site's data, and returns whether it agrees. False elsewhere. */
+export function persistStorage(): Promise<boolean>;
 
 /** A clock that advances only on request. */
 export class Clock {
