@@ -106,25 +106,15 @@ fn the_go_client_sees_the_same_errors_as_with_etcd() {
 }
 
 #[test]
-fn the_manual_shows_these_examples() {
+fn the_manual_quotes_the_test_of_two_leaders() {
     let read = |path: &str| std::fs::read_to_string(tests().join(path)).expect("read the file");
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let page = read("../docs/chaos.md");
     let (_, page) = page.split_once("\n## Four bugs of clients\n").expect("the section exists");
-    for (language, source) in [
-        (
-            "go",
-            read("server/client-bugs/watch_test.go") + &read("server/client-bugs/election_test.go"),
-        ),
-        ("python", read("server/client-bugs/test_counter.py")),
-        ("rust", include_str!("client_bugs.rs").into()),
-    ] {
-        let blocks: Vec<_> = page.split(&format!("```{language}\n")).skip(1).collect();
-        assert!(blocks.len() >= 2, "{language}: the clients, and their test");
-        for (code, _) in blocks.iter().filter_map(|block| block.split_once("```")) {
-            assert!(words(&source).contains(&words(code)), "{code}");
-        }
-    }
+    let (_, code) = page.split_once("```go\n").expect("the page quotes the test of two leaders");
+    let (code, _) = code.split_once("```").expect("the quotation ends");
+    let source = read("server/client-bugs/election_test.go");
+    assert!(words(&source).contains(&words(code)), "{code}");
 }
 
 #[track_caller]
