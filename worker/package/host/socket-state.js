@@ -1,6 +1,7 @@
 // Decides when a member opens its socket to a relay, and when it closes one that has failed. It has
 // no timer: its host passes the time, and calls `tick` at `dueAt`. web/src/browser/socket.rs has
-// the same rules.
+// the same limits for the web UI's own socket, but only this script adapts its timeouts to a slow
+// network.
 //
 //              pause ends, or wake         first message         check, or wake
 //   paused ───────────────────► opening ───────────────► open ─────────────────► checking
