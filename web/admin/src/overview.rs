@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::Bytes;
 use api::kv::RangeRequest;
 use backup::Catalog;
-use k8s::{Object, Place};
+use k8s::{KeyPath, Object};
 use kvorum_web::data::rules::overview::{Column, Row};
 use kvorum_web::keys::rules::link;
 use kvorum_web::page::rules::section::keys_address;
@@ -22,7 +22,7 @@ pub(crate) fn of(catalog: &mut Catalog) -> Vec<Column> {
     let (mut namespaces, mut counts) = (Vec::new(), BTreeMap::<_, u64>::new());
     let (mut gone, mut namespace_keys) = (BTreeSet::new(), Vec::new());
     for (key, versions) in catalog.with_prefix(b"/") {
-        let Some(place) = Place::of(key).filter(|place| !place.is_noise()) else { continue };
+        let Some(place) = KeyPath::of(key).filter(|place| !place.is_noise()) else { continue };
         if versions.last().is_none_or(|last| last.version == 0) {
             gone.insert(key);
         } else if let Some(namespace) = place.namespace {
@@ -52,7 +52,7 @@ fn is_terminating(catalog: &mut Catalog, key: Bytes) -> bool {
     object.is_some_and(|object| !object.text("/metadata/deletionTimestamp").is_empty())
 }
 
-fn is_namespace(place: &Place<'_>) -> bool {
+fn is_namespace(place: &KeyPath<'_>) -> bool {
     place.prefix[place.root.len()..] == *"namespaces/"
 }
 
@@ -60,8 +60,8 @@ fn objects(count: u64) -> String {
     format!("{} object{}", text::number(count), if count == 1 { "" } else { "s" })
 }
 
-fn of_namespaces(namespaces: &[Place<'_>], counts: &BTreeMap<&str, u64>) -> Column {
-    let row = |Place { root, name, .. }: &Place<'_>| Row {
+fn of_namespaces(namespaces: &[KeyPath<'_>], counts: &BTreeMap<&str, u64>) -> Column {
+    let row = |KeyPath { root, name, .. }: &KeyPath<'_>| Row {
         name: (*name).into(),
         address: keys_address(root.as_bytes(), format!("/{name}/").as_bytes()),
         detail: objects(counts.get(name).copied().unwrap_or(0)),
@@ -77,11 +77,11 @@ fn of_namespaces(namespaces: &[Place<'_>], counts: &BTreeMap<&str, u64>) -> Colu
 /// The last deletions of the keys that are `gone`. A deleted namespace stands for its objects, and
 /// the last object of a kind in a namespace for the others.
 fn of_deletions(catalog: &Catalog, mut gone: BTreeSet<&[u8]>) -> Column {
-    let places = gone.iter().filter_map(|key| Place::of(key));
+    let places = gone.iter().filter_map(|key| KeyPath::of(key));
     let namespaces: BTreeSet<_> = places.filter(is_namespace).map(|place| place.name).collect();
     let mut rows: Vec<(_, Row, u64)> = Vec::new();
     for (revision, key) in catalog.deletions(b"/", b"0", 0).into_iter().rev() {
-        let Some(place) = Place::of(key).filter(|_| gone.remove(key)) else { continue };
+        let Some(place) = KeyPath::of(key).filter(|_| gone.remove(key)) else { continue };
         let group = match place.namespace {
             Some(namespace) if namespaces.contains(namespace) => ("", Some(namespace)),
             None if is_namespace(&place) => ("", Some(place.name)),

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use api::Bytes;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use k8s::{Object, Place, Reader, Unreadable};
+use k8s::{KeyPath, Object, Reader, Unreadable};
 use wasm_bindgen::prelude::*;
 
 use crate::io::{Io, Terminal};
@@ -72,7 +72,8 @@ pub async fn recover(key: String, value: Vec<u8>, at: f64, io: Io) {
     // Below a prefix that is not the default, only the key of a namespace tells where that ends.
     let is_namespace = (object.text("/apiVersion"), object.text("/kind")) == ("v1", "Namespace");
     let root = key.strip_suffix(&format!("namespaces/{name}")).filter(|_| is_namespace);
-    let place = root.map_or(Place::of(key.as_bytes()), |root| Place::below(root, key.as_bytes()));
+    let place =
+        root.map_or(KeyPath::of(key.as_bytes()), |root| KeyPath::below(root, key.as_bytes()));
     let Some(place) = place else {
         let manifest = object.into_manifest();
         manifest.warnings.iter().for_each(|text| io.complain(&format!("Warning: {text}.\n")));

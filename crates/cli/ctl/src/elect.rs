@@ -83,7 +83,7 @@ async fn hold<H: Host>(
                 return run(client, command, &key, revision).await;
             }
             let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-            let response = client.call_patiently::<methods::Range>(read).await?;
+            let response = client.call_with_retries::<methods::Range>(read).await?;
             if response.kvs.is_empty() {
                 return Err(Failure::error("lock lost on init"));
             }
@@ -145,9 +145,9 @@ impl<'c, H: Host> recipes::Member for &'c Client<'c, H> {
     async fn call(&self, request: Request) -> api::Result<Response> {
         match request {
             Request::Range(read) => {
-                self.call_patiently::<methods::Range>(read).await.map(Into::into)
+                self.call_with_retries::<methods::Range>(read).await.map(Into::into)
             }
-            Request::Put(put) => self.call_patiently::<methods::Put>(put).await.map(Into::into),
+            Request::Put(put) => self.call_with_retries::<methods::Put>(put).await.map(Into::into),
             other => Err(Error::Unimplemented(format!("{} is not part of a lock", other.name()))),
         }
     }

@@ -41,7 +41,7 @@ impl<'c, H: Host> Session<'c, H> {
     pub(crate) async fn grant(client: &'c Client<'c, H>, ttl: i64) -> Result<Self, Failure> {
         // If the grant is repeated, the lease of an earlier attempt expires unused.
         let (sent, request) = (client.host.now(), LeaseGrantRequest::new(0, ttl));
-        let granted = client.call_patiently::<methods::LeaseGrant>(request).await?;
+        let granted = client.call_with_retries::<methods::LeaseGrant>(request).await?;
         let (lease, ttl) = (granted.id, granted.ttl);
         Ok(Self { client, lease, ttl, expires_at: Cell::new(sent + seconds(ttl)) })
     }
@@ -116,7 +116,7 @@ impl<'c, H: Host> Session<'c, H> {
                 return pending().await;
             }
             let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-            match self.client.call_patiently::<methods::Range>(read).await {
+            match self.client.call_with_retries::<methods::Range>(read).await {
                 Ok(read) if read.kvs.iter().all(|kv| kv.create_revision > revision) => return,
                 Ok(read) => revision = read.header.revision,
                 Err(_) => return pending().await,
@@ -128,7 +128,7 @@ impl<'c, H: Host> Session<'c, H> {
     pub(crate) async fn close(&self) -> Result<(), Failure> {
         let client = self.client;
         let revoke = LeaseRevokeRequest { id: self.lease };
-        let revoke = client.call_patiently::<methods::LeaseRevoke>(revoke);
+        let revoke = client.call_with_retries::<methods::LeaseRevoke>(revoke);
         match client.with_command_timeout(&client.cluster(), revoke).await {
             Ok(_) | Err(Error::LeaseNotFound) => Ok(()),
             Err(error) => Err(error.into()),

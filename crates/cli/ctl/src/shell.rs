@@ -308,7 +308,7 @@ impl<H: Host> Client<'_, H> {
     }
 
     /// Sends a request until a member answers it, so it must be safe to repeat.
-    pub(crate) async fn call_patiently<M: Method>(
+    pub(crate) async fn call_with_retries<M: Method>(
         &self,
         request: M::Request,
     ) -> Result<M::Response, Error> {

@@ -27,13 +27,13 @@ pub(crate) async fn usage<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let report = if input.text("file").is_empty() {
         let client = shell.connect().await?;
         let mut reader = Reader::new(&client, Some(Progress::new(host, "measuring")));
-        let ledger = usage::scan(&mut reader, &prefix).await.map_err(|error| match error {
+        let key_usage = usage::scan(&mut reader, &prefix).await.map_err(|error| match error {
             Error::PermissionDenied => {
                 Failure::error(format!("{error}: name a prefix that you may read"))
             }
             error => error.into(),
         })?;
-        Report::of_ledger(&ledger, &prefix, top)
+        Report::of_usage(&key_usage, &prefix, top)
     } else {
         let catalog = reader::catalog(host, input.text("file"), "measuring")?;
         Report::of_backup(&catalog, &prefix, top)

@@ -22,9 +22,9 @@ const STORED_GROUPS: [&str; 2] = ["apiextensions.k8s.io", "apiregistration.k8s.i
 /// The resources that are left out of a history unless they are named.
 const NOISE: [&str; 5] = ["events", "leases", "masterleases", "peerserverleases", "ranges"];
 
-/// The place of an object.
+/// The parts of an object's key.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Place<'a> {
+pub struct KeyPath<'a> {
     /// The API server's prefix of all keys, with a slash at its end.
     pub root: &'a str,
     /// The beginning of the key, up to the end of the resource's name.
@@ -56,14 +56,14 @@ pub struct Resource {
     pub path: String,
 }
 
-impl<'a> Place<'a> {
-    /// The place of a key below one of the usual prefixes.
+impl<'a> KeyPath<'a> {
+    /// Parses a key below one of the usual prefixes.
     #[must_use]
     pub fn of(key: &'a [u8]) -> Option<Self> {
         ROOTS.iter().find_map(|root| Self::below(root, key))
     }
 
-    /// The place of a key below `root`, which ends with a slash.
+    /// Parses a key below `root`, which ends with a slash.
     #[must_use]
     pub fn below(root: &str, key: &'a [u8]) -> Option<Self> {
         let key = str::from_utf8(key).ok()?;
@@ -210,10 +210,13 @@ mod tests {
             ("/registry/x.io/certs/a/b", "/registry/x.io/certs/", "certs.x.io", Some("a")),
             ("/kubernetes.io/x.io/issuers/b", "/kubernetes.io/x.io/issuers/", "issuers.x.io", None),
         ] {
-            let place = Place::of(key.as_bytes()).unwrap();
-            assert_eq!((place.prefix, &*place.kind(), place.namespace), (prefix, kind, namespace));
+            let key_path = KeyPath::of(key.as_bytes()).unwrap();
+            assert_eq!(
+                (key_path.prefix, &*key_path.kind(), key_path.namespace),
+                (prefix, kind, namespace)
+            );
         }
-        assert_eq!((Place::of(b"/registry/health"), Place::of(b"/app/pods/a/b")), (None, None));
+        assert_eq!((KeyPath::of(b"/registry/health"), KeyPath::of(b"/app/pods/a/b")), (None, None));
     }
 
     #[test]

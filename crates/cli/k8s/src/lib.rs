@@ -1,7 +1,7 @@
 //! What Kubernetes keeps in etcd: where its objects are, and how kubectl prints them.
 //!
 //! ```text
-//!  a key   ──► Place
+//!  a key   ──► KeyPath
 //!  a value ──► Reader: decrypts, and converts YAML and CBOR
 //!                 ▼
 //!              Object::read ──► JSON ─┬─► yaml, json, columns
@@ -31,7 +31,7 @@ pub mod time;
 pub use columns::{Column, columns};
 pub use encode::{Unwritable, encode};
 pub use jsonpath::JsonPath;
-pub use keys::{Place, Resource};
+pub use keys::{KeyPath, Resource};
 pub use manifest::Manifest;
 pub use object::{KeyProblem, Object, Unreadable};
 pub use print::{json, yaml};

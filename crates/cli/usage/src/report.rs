@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use backup::Catalog;
-use k8s::Place;
+use k8s::KeyPath;
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::{Ledger, Use};
+use crate::key_usage::{KeyUsage, Use};
 
 /// The byte that divides keys into prefixes.
 const SEPARATOR: u8 = b'/';
@@ -57,11 +57,11 @@ pub struct Report {
 impl Report {
     /// The report on a cluster, with at most `top` entries in each list.
     #[must_use]
-    pub fn of_ledger(ledger: &Ledger, prefix: &[u8], top: usize) -> Self {
-        let keys = ledger.keys.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
+    pub fn of_usage(key_usage: &KeyUsage, prefix: &[u8], top: usize) -> Self {
+        let keys = key_usage.keys.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
         let keys = keys.take_while(|(key, _)| key.starts_with(prefix));
         let keys: Vec<Key<'_>> = keys.map(|(key, space)| (&**key, *space)).collect();
-        Self::of(&keys, top, ledger.revision, ledger.compact_revision)
+        Self::of(&keys, top, key_usage.revision, key_usage.compact_revision)
     }
 
     /// The report on a backup, with at most `top` entries in each list.
@@ -89,10 +89,11 @@ impl Report {
         }
         let rewritten = keys.iter().filter(|(_, space)| space.rewrites > 0);
         let parents = gather(rewritten, |key| Some(parent(key)).filter(|name| !name.is_empty()));
-        let kinds = gather(keys.iter(), |key| Some(Place::of(key)?.prefix.as_bytes()));
-        let namespaces = gather(keys.iter(), |key| Some(Place::of(key)?.namespace?.as_bytes()));
+        let kinds = gather(keys.iter(), |key| Some(KeyPath::of(key)?.prefix.as_bytes()));
+        let namespaces = gather(keys.iter(), |key| Some(KeyPath::of(key)?.namespace?.as_bytes()));
         let name_kind = |kind: Entry| {
-            let name = Place::of(&kind.name).map_or_else(Vec::new, |place| place.kind().into());
+            let name =
+                KeyPath::of(&kind.name).map_or_else(Vec::new, |key_path| key_path.kind().into());
             Entry { name, prefix: kind.name.clone(), ..kind }
         };
         Self {
@@ -207,12 +208,12 @@ mod tests {
 
     /// Each put is a key and the length of its value.
     fn report(puts: &[(&str, usize)], prefix: &str, top: usize) -> Report {
-        let mut ledger = Ledger::default();
+        let mut key_usage = KeyUsage::default();
         for (key, length) in puts {
             let (key, value) = (key.as_bytes().to_vec().into(), vec![0; *length].into());
-            ledger.record(&KeyValue { key, value, version: 1, ..<_>::default() });
+            key_usage.record(&KeyValue { key, value, version: 1, ..<_>::default() });
         }
-        Report::of_ledger(&ledger, prefix.as_bytes(), top)
+        Report::of_usage(&key_usage, prefix.as_bytes(), top)
     }
 
     fn names(entries: &[Entry]) -> Vec<&str> {

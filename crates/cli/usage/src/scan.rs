@@ -9,7 +9,7 @@ use api::watch::{Event, WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, Result, prefix_range};
 use units::progress::Amount;
 
-use crate::ledger::Ledger;
+use crate::key_usage::KeyUsage;
 
 /// The keys of the first page. Later pages have as many as fit into [`PAGE_BYTES`].
 const FIRST_PAGE_KEYS: i64 = 16;
@@ -41,7 +41,7 @@ pub trait Cluster: Ranges {
 ///
 /// # Errors
 /// Fails with the cluster's error.
-pub async fn scan(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> {
+pub async fn scan(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<KeyUsage> {
     for _ in 1..ATTEMPTS {
         match scan_once(cluster, prefix).await {
             Err(Error::Compacted) => {}
@@ -51,33 +51,33 @@ pub async fn scan(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> 
     scan_once(cluster, prefix).await
 }
 
-async fn scan_once(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<Ledger> {
-    let mut ledger = Ledger::default();
+async fn scan_once(cluster: &mut impl Cluster, prefix: &Bytes) -> Result<KeyUsage> {
+    let mut key_usage = KeyUsage::default();
     let range = |prefix, revision| {
         let (key, range_end) = prefix_range(prefix);
         RangeRequest { key, range_end, revision, ..<_>::default() }
     };
     let all = Bytes::new();
-    ledger.revision = match cluster.range(RangeRequest { count_only: true, ..range(&all, 0) }).await
-    {
-        Err(Error::PermissionDenied) => {
-            ledger.revision =
-                read_range(cluster, range(prefix, 0), |pair| ledger.record(pair)).await?;
-            return Ok(ledger);
-        }
-        answer => answer?.header.revision,
-    };
-    let compact_revision = compact_revision(cluster, ledger.revision).await?;
-    ledger.compact_revision = Some(compact_revision);
-    let (first, last) = (compact_revision.max(1), ledger.revision);
-    read_range(cluster, range(prefix, first), |pair| ledger.record(pair)).await?;
+    key_usage.revision =
+        match cluster.range(RangeRequest { count_only: true, ..range(&all, 0) }).await {
+            Err(Error::PermissionDenied) => {
+                key_usage.revision =
+                    read_range(cluster, range(prefix, 0), |pair| key_usage.record(pair)).await?;
+                return Ok(key_usage);
+            }
+            answer => answer?.header.revision,
+        };
+    let compact_revision = compact_revision(cluster, key_usage.revision).await?;
+    key_usage.compact_revision = Some(compact_revision);
+    let (first, last) = (compact_revision.max(1), key_usage.revision);
+    read_range(cluster, range(prefix, first), |pair| key_usage.record(pair)).await?;
     let record = |Event { kv, .. }: &Event| {
         if kv.key.starts_with(prefix) {
-            ledger.record(kv);
+            key_usage.record(kv);
         }
     };
     replay(cluster, first, last, record).await?;
-    Ok(ledger)
+    Ok(key_usage)
 }
 
 /// Visits the events of all keys after the revision `first`, up to and with `last`.
@@ -220,8 +220,8 @@ mod tests {
 
     /// The compact revision, the old versions and the rewrites.
     fn measure(mut cluster: Counter) -> (Option<i64>, u64, u64) {
-        let ledger = scan(&mut cluster, &"k".into()).now_or_never().unwrap().unwrap();
-        let report = Report::of_ledger(&ledger, b"", 1);
+        let key_usage = scan(&mut cluster, &"k".into()).now_or_never().unwrap().unwrap();
+        let report = Report::of_usage(&key_usage, b"", 1);
         (report.compact_revision, report.total.old_versions, report.total.rewrites)
     }
 

@@ -13,7 +13,7 @@ use kvorum_web::parts::now_ms;
 use leptos::prelude::*;
 use port::{Connection, WatchResult};
 use units::progress::{Amount, Meter, Output};
-use usage::{Ledger, Report};
+use usage::{KeyUsage, Report};
 use wasm_bindgen_futures::JsFuture;
 
 use crate::page::{AuthState, PageHandle, Subject, explain, now, with_timeout};
@@ -29,7 +29,7 @@ const SILENCE_MS: u32 = 60_000;
 struct Scan {
     subject: Subject,
     prefix: String,
-    ledger: Ledger,
+    key_usage: KeyUsage,
     took_ms: f64,
 }
 
@@ -157,17 +157,17 @@ impl Measure {
                 self.auth.set_value(self.page.auth_state().await);
                 let (started, meter) = (now_ms(), Meter::new("Measuring", Output::Page, now()));
                 let mut reader = Reader { measure: self, number, meter, watch: None };
-                let ledger = usage::scan(&mut reader, &prefix.clone().into()).await?;
+                let key_usage = usage::scan(&mut reader, &prefix.clone().into()).await?;
                 Rc::new(Scan {
                     subject,
                     prefix: prefix.clone(),
-                    ledger,
+                    key_usage,
                     took_ms: now_ms() - started,
                 })
             }
         };
         self.scan.set_value(Some(scan.clone()));
-        Ok(Report::of_ledger(&scan.ledger, prefix.as_bytes(), TOP))
+        Ok(Report::of_usage(&scan.key_usage, prefix.as_bytes(), TOP))
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use api::Bytes;
 use api::kv::KeyValue;
-use k8s::{Place, Resource};
+use k8s::{KeyPath, Resource};
 
 use super::Verb;
 use super::listing::Listing;
@@ -34,7 +34,7 @@ pub(super) async fn list<H: Host>(
     }
     let (since, compacted) = (since.unwrap_or(0), registry.history().await?.compact_revision);
     if since < compacted {
-        listing.report.say(&format!(
+        listing.report.print_line(&format!(
             "Warning: deletions up to revision {compacted} are unknown, because the history is \
              compacted. An older backup may have them"
         ));
@@ -45,15 +45,15 @@ pub(super) async fn list<H: Host>(
     let known: Vec<Resource> = named.chain(Resource::built_in()).collect();
     listing.begin(scope, false);
     for (key, Change { revision, what, shown_at }) in changes {
-        let Some(place) = Place::below(&root, &key) else { continue };
-        let path = place.prefix[root.len()..].trim_end_matches('/');
+        let Some(key_path) = KeyPath::below(&root, &key) else { continue };
+        let path = key_path.prefix[root.len()..].trim_end_matches('/');
         let name = match known.iter().find(|resource| resource.path == path) {
-            Some(resource) => resource.object_name(place.name),
-            None => Resource::named(&place.kind()).object_name(place.name),
+            Some(resource) => resource.object_name(key_path.name),
+            None => Resource::named(&key_path.kind()).object_name(key_path.name),
         };
         let pair = if listing.needs_values() { registry.get(&key, shown_at).await? } else { None };
         let pair = pair.unwrap_or(KeyValue { key: key.clone(), ..<_>::default() });
-        listing.add_change(name, &place, &pair, (revision, what));
+        listing.add_change(name, &key_path, &pair, (revision, what));
     }
     listing.finish(scope)
 }
@@ -66,7 +66,7 @@ async fn changes<H: Host>(
 ) -> api::Result<BTreeMap<Bytes, Change>> {
     let (root, now) = (registry.root.clone(), registry.revision);
     let is_named =
-        |key: &[u8]| Place::below(&root, key).is_some_and(|place| scope.has(&root, &place));
+        |key: &[u8]| KeyPath::below(&root, key).is_some_and(|key_path| scope.has(&root, &key_path));
     let history = registry.history().await?;
     let deleted = |(key, revision): (&Bytes, i64)| {
         (key.clone(), Change { revision, what: "deleted", shown_at: revision - 1 })
@@ -79,7 +79,7 @@ async fn changes<H: Host>(
     prefixes.sort();
     prefixes.dedup();
     for prefix in prefixes {
-        let note = |pair: &KeyValue| {
+        let record = |pair: &KeyValue| {
             let what = match changes.get_mut(&pair.key) {
                 Some(deletion) if verb == Verb::Deleted => return deletion.what = "recreated",
                 Some(_) => "recreated",
@@ -91,7 +91,7 @@ async fn changes<H: Host>(
             let change = Change { revision: pair.mod_revision, what, shown_at: now };
             changes.insert(Bytes::copy_from_slice(&pair.key), change);
         };
-        registry.each(&prefix, now, true, note).await?;
+        registry.each(&prefix, now, true, record).await?;
     }
     Ok(changes)
 }

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use api::kv::KeyValue;
-use k8s::{JsonPath, KeyProblem, Object, Place, Resource, Selector, Unreadable};
+use k8s::{JsonPath, KeyPath, KeyProblem, Object, Resource, Selector, Unreadable};
 use serde_json::{Value, json};
 
 use super::scope::Scope;
@@ -66,14 +66,14 @@ impl<'h, H: Host> Report<'h, H> {
         Self { host, objects, failures: 0, lacks_keys: false, unknown_fields: 0 }
     }
 
-    pub(super) fn say(&self, line: &str) {
+    pub(super) fn print_line(&self, line: &str) {
         self.host.print_error(format!("{}\n", shown(line)).as_bytes());
     }
 
     pub(super) fn fail(&mut self, why: &str) {
         self.failures += 1;
         if self.failures <= NAMED_FAILURES {
-            self.say(&format!("Error: {why}"));
+            self.print_line(&format!("Error: {why}"));
         }
     }
 
@@ -100,10 +100,10 @@ impl<'h, H: Host> Report<'h, H> {
     pub(super) fn finish(self) -> Result<(), Failure> {
         if self.unknown_fields > 0 {
             let unknown = Object::unknown_fields_text(self.unknown_fields);
-            self.say(&format!("Warning: {unknown}, and shown as `field NUMBER`"));
+            self.print_line(&format!("Warning: {unknown}, and shown as `field NUMBER`"));
         }
         if self.lacks_keys {
-            self.say(match self.host.page_endpoint() {
+            self.print_line(match self.host.page_endpoint() {
                 None => "Hint: name that file with --encryption-provider-config.",
                 Some(_) => "Hint: open an encrypted value under Keys, and choose that file there.",
             });
@@ -166,8 +166,8 @@ impl<'h, H: Host> Listing<'h, H> {
     }
 
     pub(super) fn add(&mut self, root: &str, resource: &Resource, pair: &KeyValue) {
-        let Some(place) = Place::below(root, &pair.key) else { return };
-        let name = resource.object_name(place.name);
+        let Some(key_path) = KeyPath::below(root, &pair.key) else { return };
+        let name = resource.object_name(key_path.name);
         if !self.select(&name, pair) {
             return;
         }
@@ -177,9 +177,9 @@ impl<'h, H: Host> Listing<'h, H> {
             Err(Unreadable::Encrypted { .. }) => "<encrypted>".into(),
             Err(_) => "<unreadable>".into(),
         };
-        let namespace = place.namespace.filter(|_| self.has_namespace_column);
+        let namespace = key_path.namespace.filter(|_| self.has_namespace_column);
         let mut cells = Vec::from_iter(namespace.map(|namespace| ("NAMESPACE", namespace.into())));
-        cells.push(("NAME", if self.has_several_types { name } else { place.name.into() }));
+        cells.push(("NAME", if self.has_several_types { name } else { key_path.name.into() }));
         cells.extend(k8s::columns(resource).iter().map(|&(heading, fill)| (heading, cell(fill))));
         cells.push(("CREATED", cell(|object| object.text("/metadata/creationTimestamp").into())));
         cells.push(("REVISION", pair.mod_revision.to_string()));
@@ -190,12 +190,12 @@ impl<'h, H: Host> Listing<'h, H> {
     pub(super) fn add_change(
         &mut self,
         name: String,
-        place: &Place<'_>,
+        key_path: &KeyPath<'_>,
         pair: &KeyValue,
         (revision, change): (i64, &str),
     ) {
         if self.select(&name, pair) {
-            let namespace = place.namespace.unwrap_or_default().into();
+            let namespace = key_path.namespace.unwrap_or_default().into();
             let cells = [revision.to_string(), change.into(), namespace, name];
             let headings = ["REVISION", "CHANGE", "NAMESPACE", "NAME"];
             self.table.add(self.report.host, "", headings.into_iter().zip(cells).collect());
@@ -273,8 +273,9 @@ impl<'h, H: Host> Listing<'h, H> {
                 printed.map_err(Failure::error)?.unwrap_or_default()
             }
             Format::Table if is_empty && self.report.failures == 0 => {
-                let place = scope.restriction().map(|name| format!(" in {name} namespace."));
-                self.report.say(&format!("No resources found{}", place.unwrap_or_default()));
+                let suffix = scope.restriction().map(|name| format!(" in {name} namespace."));
+                self.report
+                    .print_line(&format!("No resources found{}", suffix.unwrap_or_default()));
                 String::new()
             }
             Format::Yaml if !self.is_single => {

@@ -18,7 +18,7 @@ pub(crate) mod table;
 use std::rc::Rc;
 
 use api::Bytes;
-use k8s::Place;
+use k8s::KeyPath;
 
 use self::listing::{Listing, Report};
 use self::registry::{Origin, Registry};
@@ -81,7 +81,7 @@ pub(crate) async fn run<H: Host>(shell: Shell<'_, H>, verb: Verb) -> Result<(), 
         Registry::open(origin, objects, input.text("etcd-prefix"), input.number("rev")).await?;
     let scope = Scope::parse(&mut registry, &input, verb).await?;
     if registry.root == "/kubernetes.io/" && verb != Verb::Get {
-        listing.report.say(
+        listing.report.print_line(
             "Warning: OpenShift's own objects, such as Routes, are not included: they are below \
              --etcd-prefix /openshift.io",
         );
@@ -125,7 +125,8 @@ async fn get<H: Host>(
             continue;
         }
         let add = |pair: &api::kv::KeyValue| {
-            if Place::below(&root, &pair.key).is_some_and(|place| scope.has(&root, &place)) {
+            if KeyPath::below(&root, &pair.key).is_some_and(|key_path| scope.has(&root, &key_path))
+            {
                 listing.add(&root, &target.resource, pair);
             }
         };

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use api::Error;
 use api::kv::KeyValue;
-use k8s::{Object, Place};
+use k8s::{KeyPath, Object};
 
 use super::listing::Report;
 use super::registry::{History, Registry};
@@ -59,7 +59,9 @@ pub(super) async fn print<H: Host>(
 ) -> Result<(), Failure> {
     let history = match registry.history().await {
         Err(Error::PermissionDenied) => {
-            report.say("Warning: without the permission to read all keys, deletions are unknown");
+            report.print_line(
+                "Warning: without the permission to read all keys, deletions are unknown",
+            );
             None
         }
         history => Some(history?),
@@ -70,7 +72,9 @@ pub(super) async fn print<H: Host>(
             continue;
         };
         if let Err(error) = output.recover(&mut registry, target, found).await {
-            output.report.say("Warning: the output is incomplete. Save a backup, and use --file");
+            output
+                .report
+                .print_line("Warning: the output is incomplete. Save a backup, and use --file");
             return Err(error.into());
         }
     }
@@ -145,12 +149,12 @@ impl<H: Host> Output<'_, H> {
     ) -> api::Result<()> {
         let name = target.name.as_deref().unwrap_or_default();
         let full_name = target.resource.object_name(name);
-        self.report.say(&match revision {
+        self.report.print_line(&match revision {
             Some(revision) => format!("{full_name}, as it was at revision {revision}"),
             None => format!("{full_name}, as it was during its deletion"),
         });
         if is_pending {
-            self.report.say(&format!("Warning: {full_name} {}", pending_text(&object)));
+            self.report.print_line(&format!("Warning: {full_name} {}", pending_text(&object)));
         }
         self.print(object, &pair);
         if target.resource.path != "namespaces" {
@@ -166,7 +170,7 @@ impl<H: Host> Output<'_, H> {
                  what was left at revision {at}. An older backup has the rest"
             ));
         } else if compacted > Some(pair.create_revision) {
-            self.report.say(&format!(
+            self.report.print_line(&format!(
                 "Warning: what was deleted from it up to revision {} is unknown, because the \
                  history is compacted. An older backup may have it",
                 compacted.unwrap_or_default()
@@ -191,8 +195,9 @@ impl<H: Host> Output<'_, H> {
         for prefix in prefixes {
             let visit = |pair: &KeyValue| {
                 let Some(object) = self.report.read(pair) else {
-                    let place = Place::below(&prefix[..start], &pair.key);
-                    let name = place.map(|place| format!("{}/{}", place.kind(), place.name));
+                    let key_path = KeyPath::below(&prefix[..start], &pair.key);
+                    let name =
+                        key_path.map(|key_path| format!("{}/{}", key_path.kind(), key_path.name));
                     return left_out.entry("cannot be read").or_default().extend(name);
                 };
                 if &prefix[start..] == SERVICES && object.json["spec"]["selector"].is_object() {
@@ -208,7 +213,7 @@ impl<H: Host> Output<'_, H> {
         }
         for (why, names) in left_out {
             let list = if why == "events" { names.len().to_string() } else { by_kind(&names) };
-            self.report.say(&format!("Left out ({why}): {list}"));
+            self.report.print_line(&format!("Left out ({why}): {list}"));
         }
         Ok(selecting)
     }
@@ -223,12 +228,13 @@ impl<H: Host> Output<'_, H> {
     ) -> api::Result<()> {
         let Some(history) = &self.history else { return Ok(()) };
         let (root, mut missing) = (registry.root.clone(), Vec::new());
-        let is_inside =
-            |place: Place<'_>| place.namespace == Some(namespace) && place.kind() != "events";
+        let is_inside = |key_path: KeyPath<'_>| {
+            key_path.namespace == Some(namespace) && key_path.kind() != "events"
+        };
         let keys: Vec<_> = history.deletions().map(|(key, _)| key).collect();
         // In this order, Services come before their Endpoints.
         for key in
-            keys.into_iter().rev().filter(|key| Place::below(&root, key).is_some_and(is_inside))
+            keys.into_iter().rev().filter(|key| KeyPath::below(&root, key).is_some_and(is_inside))
         {
             let Some(at) = history.deletion(key, revision) else { continue };
             let (now, last) =
@@ -258,7 +264,7 @@ impl<H: Host> Output<'_, H> {
                 names.push(format!("and {more} more, which `deleted -n {namespace}` lists"));
             }
             let names = names.join(", ");
-            self.report.say(&format!("Warning: deleted earlier, and not included: {names}"));
+            self.report.print_line(&format!("Warning: deleted earlier, and not included: {names}"));
         }
         Ok(())
     }
@@ -272,7 +278,7 @@ impl<H: Host> Output<'_, H> {
             format!("it was made again after a deletion; --rev {} has the one before", at - 1)
         });
         for warning in recreated.iter().chain(&manifest.warnings) {
-            self.report.say(&format!("Warning: {name}: {warning}"));
+            self.report.print_line(&format!("Warning: {name}: {warning}"));
         }
         if let Some(why) = &manifest.failure {
             self.report.fail(&format!("{name} cannot be applied: {why}"));

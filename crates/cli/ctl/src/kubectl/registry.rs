@@ -7,7 +7,7 @@ use api::kv::{KeyValue, RangeRequest, RangeResponse};
 use api::watch::{Event, EventType, FilterType, WatchCreateRequest, WatchRequest};
 use api::{Bytes, Error, prefix_end, prefix_range};
 use backup::Catalog;
-use k8s::{Object, Place};
+use k8s::{KeyPath, Object};
 use units::progress::Amount;
 use usage::Ranges;
 
@@ -143,7 +143,8 @@ impl<'c, H: Host> Registry<'c, H> {
         while let Some(pair) =
             self.origin.range(first_key(from, &self.root, revision)).await?.kvs.pop()
         {
-            let prefix = Place::below(&self.root, &pair.key).map(|place| place.prefix.to_owned());
+            let prefix =
+                KeyPath::below(&self.root, &pair.key).map(|key_path| key_path.prefix.to_owned());
             from = match &prefix {
                 Some(prefix) => prefix_end(prefix.as_bytes()),
                 None => api::paging::key_after(&pair.key),
@@ -167,7 +168,7 @@ impl<'c, H: Host> Registry<'c, H> {
         let compact_revision = usage::compact_revision(&mut self.origin, revision).await?;
         let (key, range_end) = prefix_range(&root);
         let mut deletions = BTreeMap::<_, Vec<_>>::new();
-        let mut note = |key: &[u8], at: i64| {
+        let mut record = |key: &[u8], at: i64| {
             if at <= revision && key.starts_with(&root) {
                 deletions.entry(Bytes::copy_from_slice(key)).or_default().push(at);
             }
@@ -176,7 +177,7 @@ impl<'c, H: Host> Registry<'c, H> {
         match &mut self.origin {
             Origin::Backup(catalog) => {
                 let all = catalog.deletions(&key, &range_end, start_revision);
-                all.into_iter().for_each(|(at, key)| note(key, at));
+                all.into_iter().for_each(|(at, key)| record(key, at));
             }
             Origin::Cluster(Reader { client, .. }) if client.host.connects_to_backup() => {
                 let filters = vec![FilterType::NoPut.into()];
@@ -191,13 +192,13 @@ impl<'c, H: Host> Registry<'c, H> {
                 let mut stream =
                     client.cluster().open::<methods::Watch>(WatchRequest::Create(watch));
                 let events = stream.next().await.ok_or(Error::Canceled)??.events;
-                events.iter().for_each(|Event { kv, .. }| note(&kv.key, kv.mod_revision));
+                events.iter().for_each(|Event { kv, .. }| record(&kv.key, kv.mod_revision));
             }
             Origin::Cluster(reader) => {
                 reader.progress = Some(Progress::new(reader.client.host, "reading the history"));
                 let visit = |event: &Event| {
                     if event.kind() == EventType::Delete {
-                        note(&event.kv.key, event.kv.mod_revision);
+                        record(&event.kv.key, event.kv.mod_revision);
                     }
                 };
                 let read = usage::replay(reader, compact_revision.max(1), revision, visit).await;

@@ -2,7 +2,7 @@
 
 use api::Bytes;
 use api::kv::KeyValue;
-use k8s::{Place, Resource};
+use k8s::{KeyPath, Resource};
 
 use super::Verb;
 use super::registry::Registry;
@@ -103,18 +103,19 @@ impl Scope {
     }
 
     /// Whether an object is among those that are named.
-    pub(super) fn has(&self, root: &str, place: &Place<'_>) -> bool {
-        let path = place.prefix[root.len()..].trim_end_matches('/');
+    pub(super) fn has(&self, root: &str, key_path: &KeyPath<'_>) -> bool {
+        let path = key_path.prefix[root.len()..].trim_end_matches('/');
         let is_in_namespace =
-            self.namespace.is_none() || self.namespace.as_deref() == place.namespace;
+            self.namespace.is_none() || self.namespace.as_deref() == key_path.namespace;
         if self.targets.is_empty() {
-            let is_itself = path == "namespaces" && self.namespace.as_deref() == Some(place.name);
-            return !place.is_noise() && (is_in_namespace || is_itself);
+            let is_itself =
+                path == "namespaces" && self.namespace.as_deref() == Some(key_path.name);
+            return !key_path.is_noise() && (is_in_namespace || is_itself);
         }
         let is_named = |Target { resource, name }: &Target| {
-            resource.path == path && name.as_ref().is_none_or(|name| name == place.name)
+            resource.path == path && name.as_ref().is_none_or(|name| name == key_path.name)
         };
-        (is_in_namespace || place.namespace.is_none()) && self.targets.iter().any(is_named)
+        (is_in_namespace || key_path.namespace.is_none()) && self.targets.iter().any(is_named)
     }
 
     /// A prefix that the keys of all objects of a target have.
@@ -144,9 +145,10 @@ impl Scope {
 
     pub(super) fn not_found(&self, Target { resource, name }: &Target) -> String {
         let namespace = self.namespace.as_ref().filter(|_| resource.is_namespaced != Some(false));
-        let place = namespace.map(|name| format!(" in the namespace {name:?}")).unwrap_or_default();
+        let suffix =
+            namespace.map(|name| format!(" in the namespace {name:?}")).unwrap_or_default();
         format!(
-            "{} {:?} not found{place}",
+            "{} {:?} not found{suffix}",
             resource.full_name(),
             name.as_deref().unwrap_or_default()
         )
@@ -242,9 +244,9 @@ async fn custom_resources<H: Host>(registry: &mut Registry<'_, H>) -> api::Resul
     registry.each(&prefix, revision, false, |pair| found.push(defined(&objects, pair))).await?;
     // An API server of another release or vendor has resources without a definition.
     let prefixes = registry.prefixes(revision).await?;
-    let places =
-        prefixes.iter().filter_map(|prefix| Place::below(&registry.root, prefix.as_bytes()));
-    found.extend(places.map(|place| Resource::named(&place.kind())));
+    let key_paths =
+        prefixes.iter().filter_map(|prefix| KeyPath::below(&registry.root, prefix.as_bytes()));
+    found.extend(key_paths.map(|key_path| Resource::named(&key_path.kind())));
     Ok(found)
 }
 
@@ -257,8 +259,10 @@ async fn deleted_resources<H: Host>(registry: &mut Registry<'_, H>) -> api::Resu
         let last = registry.get(key, at - 1).await?;
         found.extend(last.map(|last| defined(&registry.objects, &last)));
     }
-    let mut kinds: Vec<_> =
-        history.deletions().filter_map(|(key, _)| Some(Place::below(&root, key)?.kind())).collect();
+    let mut kinds: Vec<_> = history
+        .deletions()
+        .filter_map(|(key, _)| Some(KeyPath::below(&root, key)?.kind()))
+        .collect();
     kinds.dedup();
     found.extend(kinds.iter().map(|kind| Resource::named(kind)));
     Ok(found)

@@ -56,14 +56,14 @@ impl AddAssign for Use {
 
 /// The space that each key of a cluster takes.
 #[derive(Debug, Default)]
-pub struct Ledger {
+pub struct KeyUsage {
     pub(crate) keys: BTreeMap<Box<[u8]>, Use>,
     pub(crate) revision: i64,
     /// The compact revision, or 0; `None` if the old versions could not be read.
     pub(crate) compact_revision: Option<i64>,
 }
 
-impl Ledger {
+impl KeyUsage {
     /// Adds the next change of a key. The pair of a deletion has the version 0.
     pub(crate) fn record(&mut self, pair: &KeyValue) {
         let bytes = (pair.key.len() + pair.value.len()) as u64;
