@@ -179,8 +179,8 @@ impl Boot {
                 Output::Hash(hashing) => self.hashings.push_back(hashing),
                 Output::Reply { session, message } => self.reply(now, session, message),
                 Output::Report(report) => {
-                    self.filter.note_leader(report.leader.clone());
-                    self.calls.leaderless.note(now, report.leader.is_some());
+                    self.filter.record_leader(report.leader.clone());
+                    self.calls.leaderless.set_has_leader(now, report.leader.is_some());
                     (self.report, self.has_news) = (Some(report), true);
                 }
                 Output::Halt(reason) => return Err(reason),

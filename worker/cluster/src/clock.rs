@@ -5,7 +5,7 @@ use faults::Time;
 use node::Timing;
 
 /// A step may be late by this part of an election timeout before the clock stops.
-const PATIENCE_DIVISOR: u64 = 5;
+const LATENESS_DIVISOR: u64 = 5;
 
 #[derive(Default)]
 pub(crate) struct Clock {
@@ -24,6 +24,6 @@ impl Clock {
     }
 
     pub(crate) fn expect_step(&mut self, at: Time, timing: Timing) {
-        self.stops_at = at.checked_add(timing.election_ms / PATIENCE_DIVISOR);
+        self.stops_at = at.checked_add(timing.election_ms / LATENESS_DIVISOR);
     }
 }

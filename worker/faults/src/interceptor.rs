@@ -71,20 +71,20 @@ impl Interceptor {
 
     /// Returns whether more has changed than the progress of the log. A fault waits only for such
     /// changes, or a busy client would keep a test's clock from advancing.
-    pub(crate) fn note_report(&mut self, now: Time, new: MemberReport) -> bool {
+    pub(crate) fn record_report(&mut self, now: Time, new: MemberReport) -> bool {
         let is_same = self.report.as_ref().is_some_and(|old| {
             (&old.role, &old.leader, &old.peers, &old.observers)
                 == (&new.role, &new.leader, &new.peers, &new.observers)
         });
-        self.filter.note_leader(new.leader.clone());
+        self.filter.record_leader(new.leader.clone());
         self.report = Some(new);
-        self.note_leader(now);
+        self.update_leaderless(now);
         !is_same
     }
 
     pub(crate) fn freeze(&mut self, now: Time, is_frozen: bool) {
         self.is_frozen = is_frozen;
-        self.note_leader(now);
+        self.update_leaderless(now);
     }
 
     /// Passes a message of a client to the member.
@@ -163,9 +163,9 @@ impl Interceptor {
     }
 
     /// A frozen member refuses nothing, as it answers nothing.
-    fn note_leader(&mut self, now: Time) {
+    fn update_leaderless(&mut self, now: Time) {
         let has_leader = self.report.as_ref().is_some_and(|report| report.leader.is_some());
-        self.leaderless.note(now, has_leader || self.is_frozen);
+        self.leaderless.set_has_leader(now, has_leader || self.is_frozen);
         self.streams_end_at = self.leaderless.refuses_from(true);
     }
 

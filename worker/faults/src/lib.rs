@@ -60,13 +60,13 @@ impl Rules {
         }
     }
 
-    /// Notes that a member starts.
+    /// Records that a member starts.
     pub fn boot(&mut self, member: usize) {
         self.views[member] = View::Starting;
         self.interceptors[member] = Some(Interceptor::new(&self.faults, member));
     }
 
-    /// Notes that a member has ended. There is a reason if it has stopped by itself.
+    /// Records that a member has ended. There is a reason if it has stopped by itself.
     pub fn stop(&mut self, member: usize, is_removed: bool, reason: Option<String>) {
         self.interceptors[member] = None;
         self.views[member] = match reason {
@@ -76,7 +76,7 @@ impl Rules {
         };
     }
 
-    /// Notes that a member is paused, or goes on.
+    /// Records that a member is paused, or goes on.
     pub fn freeze(&mut self, now: f64, member: usize, is_frozen: bool) {
         let Some(interceptor) = &mut self.interceptors[member] else { return };
         interceptor.freeze(now as u64, is_frozen);
@@ -87,7 +87,7 @@ impl Rules {
     pub fn report(&mut self, now: f64, member: usize, report: JsValue) -> Result<bool, JsValue> {
         let report: MemberReport = serde_wasm_bindgen::from_value(report)?;
         let Some(interceptor) = &mut self.interceptors[member] else { return Ok(false) };
-        let has_changed = interceptor.note_report(now as u64, report);
+        let has_changed = interceptor.record_report(now as u64, report);
         self.views[member] = interceptor.view();
         Ok(has_changed)
     }

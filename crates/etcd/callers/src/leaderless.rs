@@ -18,16 +18,16 @@ impl Leaderless {
         Self { election_ms, since: None }
     }
 
-    /// Notes whether the member knows a leader now.
-    pub fn note(&mut self, now: u64, has_leader: bool) {
+    /// Records whether the member knows a leader now.
+    pub fn set_has_leader(&mut self, now: u64, has_leader: bool) {
         self.since = (!has_leader).then(|| self.since.unwrap_or(now));
     }
 
     /// The time from which calls, or streams, fail with `Error::NoLeader`.
     #[must_use]
     pub fn refuses_from(&self, is_stream: bool) -> Option<u64> {
-        let patience = if is_stream { STREAM_ELECTIONS * self.election_ms } else { 0 };
-        self.since.map(|since| since + patience)
+        let grace_ms = if is_stream { STREAM_ELECTIONS * self.election_ms } else { 0 };
+        self.since.map(|since| since + grace_ms)
     }
 }
 
@@ -38,10 +38,10 @@ mod tests {
     #[test]
     fn streams_end_after_three_election_timeouts_in_a_row() {
         let mut member = Leaderless::new(1000);
-        member.note(5, false);
-        member.note(2000, false);
+        member.set_has_leader(5, false);
+        member.set_has_leader(2000, false);
         assert_eq!((member.refuses_from(false), member.refuses_from(true)), (Some(5), Some(3005)));
-        member.note(2500, true);
+        member.set_has_leader(2500, true);
         assert_eq!((member.refuses_from(false), member.refuses_from(true)), (None, None));
     }
 }

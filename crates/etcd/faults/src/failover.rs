@@ -43,13 +43,13 @@ impl Leadership {
         self.lost = None;
     }
 
-    /// Notes that a fault begins or ends.
-    pub(crate) fn note_fault(&mut self, is_injecting: bool) {
+    /// Records that a fault begins or ends.
+    pub(crate) fn record_fault(&mut self, is_injecting: bool) {
         (self.is_injecting, self.disturbances) = (is_injecting, self.disturbances + 1);
     }
 
-    /// Notes that a leader begins to transfer its leadership, or with `None` that this has ended.
-    pub(crate) fn note_transfer(&mut self, transfer: Option<(String, Time)>) {
+    /// Records that a leader begins to transfer its leadership, or with `None` that this has ended.
+    pub(crate) fn record_transfer(&mut self, transfer: Option<(String, Time)>) {
         (self.transfer, self.disturbances) = (transfer, self.disturbances + 1);
     }
 

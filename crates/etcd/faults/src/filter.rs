@@ -69,8 +69,8 @@ impl Filter {
         Self { faults, member: Member { name: name.into(), ..Member::default() } }
     }
 
-    /// Notes the leader in the member's latest report.
-    pub fn note_leader(&mut self, leader: Option<String>) {
+    /// Records the leader in the member's latest report.
+    pub fn record_leader(&mut self, leader: Option<String>) {
         let member = &mut self.member;
         member.leaders += u64::from(leader.is_some() && leader != member.leader);
         member.leader = leader;
@@ -88,7 +88,7 @@ impl Filter {
                 state.has_client = true;
                 state.calls.check_token(&mut call.credentials);
                 if let WatchRequest::Create(create) = &call.request {
-                    state.traffic.note_watch(&member.watches.note_request(session, create));
+                    state.traffic.record_watch(&member.watches.record_request(session, create));
                 }
             }
             ClientMessage::Cancel(call) => return member.abandon(state, now, (session, call.id)),
@@ -172,7 +172,7 @@ impl Member {
     fn begin_call(&mut self, state: &mut State, now: Time, session: u64, call: &mut Call) -> bool {
         let Call { id, request, credentials } = call;
         state.has_client = true;
-        state.traffic.note_request(now, request);
+        state.traffic.record_request(now, request);
         state.calls.check_token(credentials);
         let (timeout, leadership) =
             (state.settings.failover_timeout(), &mut state.calls.leadership);
@@ -184,11 +184,11 @@ impl Member {
             Path::Leader => is_doomed && !leads && !leadership.has_crashed(),
             _ => is_leaving,
         };
-        let is_peer = |id| state.roster.is_peer(&self.name, id);
+        let is_peer = |id| state.participants.is_peer(&self.name, id);
         let is_transfer = matches!(request, Request::MoveLeader(to) if is_peer(to.target_id));
         let is_transfer = is_transfer && leads && timeout.is_some();
         if is_transfer {
-            leadership.note_transfer(Some((self.name.clone(), now + state.settings.election_ms)));
+            leadership.record_transfer(Some((self.name.clone(), now + state.settings.election_ms)));
         }
         let is_dropped = is_leaving && leads;
         if is_lost {
@@ -217,7 +217,7 @@ impl Member {
         self.calls.range((session, 0)..=(session, u64::MAX)).map(|(id, _)| *id).collect()
     }
 
-    /// Notes that a caller has gone. Returns whether the node hears of it.
+    /// Records that a caller has gone. Returns whether the node is notified.
     fn abandon(&mut self, state: &mut State, now: Time, id: CallId) -> bool {
         while let Some((_, old)) = self.abandoned.pop_front_if(|(at, _)| *at <= now) {
             self.calls.remove(&old);
@@ -247,7 +247,7 @@ impl Member {
         let (timeout, leadership) =
             (state.settings.failover_timeout(), &mut state.calls.leadership);
         if call.is_transfer {
-            leadership.note_transfer(None);
+            leadership.record_transfer(None);
         }
         // A write that was under way when the leader was lost is doomed, too. One that is applied
         // fails only after that, or it could overwrite what its client writes next.
@@ -255,7 +255,7 @@ impl Member {
         let will_fail = call.path == Path::Log && met_failover && !call.is_abandoned;
         if will_fail || call.is_abandoned {
             if let Ok(response) = result {
-                state.traffic.note_answer(now, &call.request, response, true);
+                state.traffic.record_answer(now, &call.request, response, true);
                 call.is_applied = is_write(&call.request);
             }
             if will_fail {
@@ -282,12 +282,12 @@ impl Member {
             }
             _ => {}
         }
-        self.note_result(state, now, &call.request, result);
+        self.record_result(state, now, &call.request, result);
         true
     }
 
     /// Records what a client is told, and loses the answer if a fault waits for it.
-    fn note_result(
+    fn record_result(
         &self,
         state: &mut State,
         now: Time,
@@ -303,13 +303,13 @@ impl Member {
             }
             Ok(response) => {
                 if let Response::Compact(_) = response {
-                    state.schedule.hits.note_own_compaction();
+                    state.schedule.hits.record_own_compaction();
                 }
                 let lost = state.calls.loses(request, response);
-                state.traffic.note_answer(now, request, response, lost.is_some());
+                state.traffic.record_answer(now, request, response, lost.is_some());
                 if let Some(lost) = lost {
                     if lost.is_chaos {
-                        state.schedule.hits.note_lost_answer();
+                        state.schedule.hits.record_lost_answer();
                     }
                     // This is etcd's answer to a write whose fate it does not know.
                     self.record(state, now, name, &format!("{}, but was applied", Error::Timeout));
@@ -327,14 +327,14 @@ impl Member {
         response: &mut WatchResponse,
     ) {
         for event in response.events.iter().filter(|event| event.kind() == EventType::Delete) {
-            state.traffic.note_deletion(now, &event.kv.key, event.kv.mod_revision);
-            state.schedule.hits.note_traffic();
+            state.traffic.record_deletion(now, &event.kv.key, event.kv.mod_revision);
+            state.schedule.hits.record_traffic();
         }
         let ended = self.watches.answer(session, response);
         if response.compact_revision != 0 {
             self.record(state, now, "Watch", Error::Compacted.text());
             if let Some(keys) = ended {
-                state.traffic.note_compacted(now, keys, response.compact_revision);
+                state.traffic.record_compacted(now, keys, response.compact_revision);
             }
         } else if !response.cancel_reason.is_empty() {
             self.record(state, now, "Watch", &response.cancel_reason);
@@ -342,7 +342,7 @@ impl Member {
     }
 
     fn record(&self, state: &mut State, now: Time, call: &str, error: &str) {
-        state.schedule.hits.note_error(error);
+        state.schedule.hits.record_error(error);
         state.timeline.error(now, &self.name, format!("{call}: {error}"));
     }
 }

@@ -84,7 +84,7 @@ impl Generator {
         self.upcoming.take().map(|upcoming| upcoming.words)
     }
 
-    pub(crate) fn note(&mut self, sent: Sent) {
+    pub(crate) fn record_call(&mut self, sent: Sent) {
         if let Some(Upcoming { calls_left: Some(left), .. }) = &mut self.upcoming {
             *left = left.saturating_sub(1);
         }

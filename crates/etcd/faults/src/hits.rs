@@ -93,8 +93,8 @@ impl Hits {
         self.expected.remove(&Evidence::TrafficMeanwhile);
     }
 
-    /// Notes a fault that begins, be it one of chaos or of the test.
-    pub(crate) fn note_fault(&mut self, fault: &Fault) {
+    /// Records a fault that begins, be it one of chaos or of the test.
+    pub(crate) fn record_fault(&mut self, fault: &Fault) {
         let ended: &[_] = match fault {
             Fault::Heal => &[Evidence::TrafficUntilHealed],
             Fault::Recover | Fault::EndChaos => &[
@@ -114,8 +114,8 @@ impl Hits {
         }
     }
 
-    /// Notes that the fault under way has taken effect.
-    pub(crate) fn note_effect(&mut self) {
+    /// Records that the fault under way has taken effect.
+    pub(crate) fn record_effect(&mut self) {
         let Some((evidence, is_met)) = self.attempt.take() else { return };
         self.expected.insert(evidence);
         self.has_effect = true;
@@ -125,41 +125,41 @@ impl Hits {
         self.has_outage |= evidence.is_outage();
     }
 
-    /// Notes that the fault under way has failed.
-    pub(crate) fn note_failure(&mut self, line: &str) {
+    /// Records that the fault under way has failed.
+    pub(crate) fn record_failure(&mut self, line: &str) {
         if self.is_chaos {
             self.attempt = None;
             self.failures.get_or_insert_with(|| (0, line.into())).0 += 1;
         }
     }
 
-    /// Notes a call that waits at the gate.
-    pub(crate) fn note_held_call(&mut self) {
+    /// Records a call that waits at the gate.
+    pub(crate) fn record_held_call(&mut self) {
         self.has_held_call = true;
         if let Some((evidence, is_met)) = &mut self.attempt {
             *is_met |= evidence.is_traffic();
         }
     }
 
-    /// Notes a request that reaches a member, or a deletion that a watch reports.
-    pub(crate) fn note_traffic(&mut self) {
+    /// Records a request that reaches a member, or a deletion that a watch reports.
+    pub(crate) fn record_traffic(&mut self) {
         self.may_have_waited |= self.has_outage;
         self.observe(Evidence::is_traffic);
     }
 
-    /// Notes an error that a client is given.
-    pub(crate) fn note_error(&mut self, text: &str) {
+    /// Records an error that a client is given.
+    pub(crate) fn record_error(&mut self, text: &str) {
         let is_given = |error: Error| text.contains(error.text());
         self.observe(|evidence| evidence.is_traffic() || evidence.error().is_some_and(is_given));
     }
 
-    /// Notes that an answer is lost because chaos has armed that.
-    pub(crate) fn note_lost_answer(&mut self) {
+    /// Records that an answer is lost because chaos has armed that.
+    pub(crate) fn record_lost_answer(&mut self) {
         self.has_hit = true;
     }
 
-    /// Notes that a client has compacted the history itself.
-    pub(crate) fn note_own_compaction(&mut self) {
+    /// Records that a client has compacted the history itself.
+    pub(crate) fn record_own_compaction(&mut self) {
         self.expected.remove(&Evidence::CompactedError);
     }
 
@@ -222,17 +222,17 @@ mod tests {
         let fault = |words: &str| Fault::parse(words.as_bytes()).expect("a fault");
         for event in events.split(", ") {
             match event.split_once(' ').unwrap_or((event, "")) {
-                ("call", _) => hits.note_traffic(),
-                ("error", text) => hits.note_error(text),
-                ("own", words) => hits.note_fault(&fault(words)),
+                ("call", _) => hits.record_traffic(),
+                ("error", text) => hits.record_error(text),
+                ("own", words) => hits.record_fault(&fault(words)),
                 (kind, words) => {
                     let is_held = kind == "held" || kind == "fails";
                     hits.begin_chaos(is_held);
-                    hits.note_fault(&fault(if is_held { words } else { event }));
+                    hits.record_fault(&fault(if is_held { words } else { event }));
                     if kind == "fails" {
-                        hits.note_failure(event);
+                        hits.record_failure(event);
                     } else {
-                        hits.note_effect();
+                        hits.record_effect();
                     }
                     hits.end_chaos();
                 }
@@ -268,8 +268,8 @@ mod tests {
     fn an_error_before_the_compaction_is_no_hit() {
         let mut hits = Hits::default();
         hits.begin_chaos(true);
-        hits.note_fault(&Fault::parse(b"compact 300ms").expect("a fault"));
-        hits.note_error(Error::Compacted.text());
+        hits.record_fault(&Fault::parse(b"compact 300ms").expect("a fault"));
+        hits.record_error(Error::Compacted.text());
         assert_eq!(hits.verdict(false), Missed);
     }
 

@@ -42,12 +42,12 @@ impl Cluster {
         if let Fault::Client(name) = fault {
             return self.endpoints_for(name).await;
         }
-        self.faults.lock().calls.leadership.note_fault(true);
+        self.faults.lock().calls.leadership.record_fault(true);
         let result = self.carry_out(fault).await;
-        self.faults.lock().calls.leadership.note_fault(false);
+        self.faults.lock().calls.leadership.record_fault(false);
         self.end_failover().await?;
         if let Err(error) = &result {
-            self.note_failure(format!("{} has failed: {error}", fault.name()));
+            self.record_failure(format!("{} has failed: {error}", fault.name()));
         }
         result.map(names)
     }
@@ -55,7 +55,7 @@ impl Cluster {
     async fn carry_out(&mut self, fault: &Fault) -> Result<Vec<usize>> {
         let mut members = self.find(fault.members()).await?;
         self.check(fault, &members)?;
-        self.faults.lock().schedule.hits.note_fault(fault);
+        self.faults.lock().schedule.hits.record_fault(fault);
         if !matches!(fault, Fault::Find(_) | Fault::ExpireLease(_) | Fault::CutClient(_)) {
             self.record(fault, &members, None);
         }
@@ -76,7 +76,7 @@ impl Cluster {
             Fault::Recover | Fault::EndChaos => self.recover().await?,
             Fault::ExpireLease(choice) => {
                 let Some(id) = self.find_lease(choice).await? else {
-                    self.note_failure("expire-lease has found no lease".into());
+                    self.record_failure("expire-lease has found no lease".into());
                     return Ok(members);
                 };
                 let description = self.describe_lease(id).await?;
@@ -102,7 +102,7 @@ impl Cluster {
             Fault::Save => self.save().await?,
             Fault::Rewind => self.rewind().await?,
         }
-        self.faults.lock().schedule.note_effect();
+        self.faults.lock().schedule.record_effect();
         let majority = self.majority();
         if let Some(lost) = leader.filter(|leader| !majority.contains(leader)) {
             match fault {
@@ -155,7 +155,7 @@ impl Cluster {
             }
             Fault::LoseAnswer(Some(key)) if key.is_empty() => invalid("a key cannot be empty"),
             Fault::CutClient(Some(client)) => {
-                let is_known = self.faults.lock().roster.clients.contains(client);
+                let is_known = self.faults.lock().participants.clients.contains(client);
                 ensure(is_known, Error::NoClient(client.clone()))
             }
             _ => Ok(()),
@@ -176,12 +176,12 @@ impl Cluster {
         {
             words.push(format!("({role})"));
         }
-        self.note(words.join(" "));
+        self.add_to_timeline(words.join(" "));
     }
 
-    fn note_failure(&self, line: String) {
+    fn record_failure(&self, line: String) {
         let state = &mut *self.faults.lock();
-        state.schedule.hits.note_failure(&line);
+        state.schedule.hits.record_failure(&line);
         state.timeline.fault(self.now, line);
     }
 
@@ -197,7 +197,7 @@ impl Cluster {
         let advice = format!("the name of a client is one word of up to {NAME_BYTES} bytes");
         ensure(is_word, Error::Invalid(advice))?;
         {
-            let names = &mut self.faults.lock().roster.clients;
+            let names = &mut self.faults.lock().participants.clients;
             let fits = names.len() < NAMED_CLIENTS || names.contains(client);
             ensure(fits, Error::TooManyClients(NAMED_CLIENTS))?;
             names.insert(client.into());
@@ -296,7 +296,7 @@ impl Cluster {
         let awake = awake(&self.views);
         self.each(&awake, Order::Freeze).await?;
         self.order(Order::Save).await?;
-        for member in &mut self.faults.lock().roster.members {
+        for member in &mut self.faults.lock().participants.members {
             member.was_removed = member.is_removed;
         }
         self.each(&awake, Order::Thaw).await
@@ -305,10 +305,10 @@ impl Cluster {
     async fn rewind(&mut self) -> Result<()> {
         self.each(&self.those(|_| true), Order::Crash).await?;
         self.order(Order::Restore).await?;
-        for member in &mut self.faults.lock().roster.members {
+        for member in &mut self.faults.lock().participants.members {
             (member.is_removed, member.was_listed) = (member.was_removed, false);
         }
-        self.faults.lock().traffic.note_rewind();
+        self.faults.lock().traffic.record_rewind();
         self.start_members(self.those(|at| !self.is_removed(at))).await
     }
 
@@ -326,7 +326,7 @@ impl Cluster {
 
     fn next_turn(&self) -> usize {
         let state = &mut *self.faults.lock();
-        state.schedule.turn(state.roster.next_turn())
+        state.schedule.turn(state.participants.next_turn())
     }
 
     /// The id of a lease and its first keys, for the timeline.
@@ -346,7 +346,7 @@ impl Cluster {
     async fn revoke(&mut self, id: i64) -> Result<()> {
         let leader = self.leader().await?;
         let answer: Response = self.call(leader, LeaseRevokeRequest { id }).await?;
-        self.faults.lock().traffic.note_expiry(self.now, id, answer.header().revision);
+        self.faults.lock().traffic.record_expiry(self.now, id, answer.header().revision);
         Ok(())
     }
 
@@ -361,11 +361,11 @@ impl Cluster {
         let compacted = self.compact_history(leader).await;
         if compacted.is_ok() {
             // A client may end as soon as its watch does.
-            self.faults.lock().schedule.note_effect();
+            self.faults.lock().schedule.record_effect();
         }
         let release = WatchStep::Release(compacted.as_ref().ok().copied());
         self.each(&majority, |index| Order::Watches(index, release)).await?;
-        compacted.map(|revision| self.note_compaction(revision))
+        compacted.map(|revision| self.record_compaction(revision))
     }
 
     /// Waits for the compaction's turn. Under chaos, the schedule ties that to a call.
@@ -398,7 +398,7 @@ impl Cluster {
 
     async fn raise_no_space(&mut self) -> Result<()> {
         let leader = self.leader().await?;
-        let id = self.faults.lock().roster.members[leader].id;
+        let id = self.faults.lock().participants.members[leader].id;
         self.call::<Response>(leader, no_space(AlarmAction::Activate, id)).await.map(drop)
     }
 }

@@ -20,7 +20,7 @@ struct Leased {
 }
 
 impl LeasedKeys {
-    pub(crate) fn note_put(&mut self, key: &Bytes, lease: i64, revision: i64, is_guarded: bool) {
+    pub(crate) fn record_put(&mut self, key: &Bytes, lease: i64, revision: i64, is_guarded: bool) {
         self.0.remove(key);
         if lease != 0 {
             if self.0.len() == KEYS {
@@ -30,7 +30,7 @@ impl LeasedKeys {
         }
     }
 
-    pub(crate) fn note_deletion(&mut self, keys: &Keys) {
+    pub(crate) fn record_deletion(&mut self, keys: &Keys) {
         let following = self.0.range(keys.key.clone()..).map(|(key, _)| key.clone());
         for key in Vec::from_iter(following.take_while(|key| keys.contains(key))) {
             self.0.remove(&key);
@@ -38,7 +38,7 @@ impl LeasedKeys {
     }
 
     /// Forgets the keys whose leases had ended by `revision`, when only `leases` were left.
-    pub(crate) fn note_leases(&mut self, leases: &[i64], revision: i64) {
+    pub(crate) fn record_leases(&mut self, leases: &[i64], revision: i64) {
         let leases = BTreeSet::from_iter(leases);
         self.0.retain(|_, key| key.revision > revision || leases.contains(&key.lease));
     }
@@ -62,20 +62,20 @@ mod tests {
     fn a_lease_counts_until_its_last_key_is_deleted_or_replaced() {
         let mut keys = LeasedKeys::default();
         for (revision, (key, lease)) in (1..).zip([("d", 9), ("b", 8), ("a", 7), ("c", 8)]) {
-            keys.note_put(&key.into(), lease, revision, lease == 7);
+            keys.record_put(&key.into(), lease, revision, lease == 7);
         }
         assert_eq!((keys.leases(false), keys.leases(true)), (vec![9, 8, 7], vec![7]));
-        keys.note_deletion(&Keys::new(b"a", b"c"));
-        keys.note_put(&"d".into(), 0, 5, false);
+        keys.record_deletion(&Keys::new(b"a", b"c"));
+        keys.record_put(&"d".into(), 0, 5, false);
         assert_eq!(keys.leases(false), [8]);
     }
 
     #[test]
     fn keys_are_limited() {
         let mut keys = LeasedKeys::default();
-        (0..KEYS).for_each(|number| keys.note_put(&number.to_string().into(), 1, 1, false));
+        (0..KEYS).for_each(|number| keys.record_put(&number.to_string().into(), 1, 1, false));
         assert_eq!(keys.leases(false), [1]);
-        keys.note_put(&"one more".into(), 2, 2, false);
+        keys.record_put(&"one more".into(), 2, 2, false);
         assert_eq!(keys.leases(false), [2]);
     }
 }

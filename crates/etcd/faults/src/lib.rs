@@ -22,12 +22,12 @@ mod filter;
 mod generator;
 mod hits;
 mod inject;
+mod injection_point;
 mod leases;
 mod locks;
 mod members;
 mod network;
 mod paths;
-mod place;
 mod report;
 mod roles;
 mod run;
@@ -46,10 +46,10 @@ pub use self::fault::{FAULTS, Fault, Lease};
 pub use self::filter::Filter;
 pub use self::generator::FaultSequence;
 pub use self::hits::{Hits, Verdict};
-use self::members::Roster;
+pub use self::injection_point::{InjectionPoint, Sent};
+use self::members::Participants;
 pub use self::members::View;
 pub use self::network::Network;
-pub use self::place::{Place, Sent};
 pub use self::run::{Order, Outcome, Run, Step};
 pub use self::schedule::{Deviation, Due, Schedule, Scheduled};
 pub use self::timeline::Timeline;
@@ -106,7 +106,7 @@ pub struct State {
     pub has_client: bool,
     settings: Settings,
     calls: CallFaults,
-    roster: Roster,
+    participants: Participants,
 }
 
 impl Faults {
@@ -121,7 +121,7 @@ impl Faults {
             has_client: false,
             settings,
             calls: CallFaults::default(),
-            roster: Roster::new(settings.members),
+            participants: Participants::new(settings.members),
         })))
     }
 

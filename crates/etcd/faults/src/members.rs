@@ -36,8 +36,8 @@ pub enum View {
     Awake(Box<MemberReport>),
 }
 
-/// What a cluster remembers from one fault to the next.
-pub(crate) struct Roster {
+/// The members and the clients of a cluster, as far as later faults need to know them.
+pub(crate) struct Participants {
     pub(crate) members: Vec<Entry>,
     /// The clients that have a name.
     pub(crate) clients: BTreeSet<String>,
@@ -70,7 +70,7 @@ impl View {
     }
 }
 
-impl Roster {
+impl Participants {
     pub(crate) fn new(members: usize) -> Self {
         Self { members: vec![Entry::default(); members], clients: BTreeSet::new(), turn: 0 }
     }
@@ -114,7 +114,7 @@ impl Faults {
     /// Whether the cluster has removed the member with this index.
     #[must_use]
     pub fn is_removed(&self, index: usize) -> bool {
-        self.lock().roster.members[index].is_removed
+        self.lock().participants.members[index].is_removed
     }
 
     /// The names of the awake members on the same side of all cuts as this one, itself included.
@@ -222,7 +222,7 @@ impl Cluster {
         let leaders = reports.filter(|report| report.role == Role::Leader);
         let Some(leader) = leaders.max_by_key(|report| report.term) else { return Ok(()) };
         let mut removed = Vec::new();
-        for (index, member) in self.faults.lock().roster.members.iter_mut().enumerate() {
+        for (index, member) in self.faults.lock().participants.members.iter_mut().enumerate() {
             let (name, report) = (member_name(index), self.views[index].report());
             member.id = report.and_then(|report| report.raft).map_or(member.id, |id| id.0);
             let is_listed = leader.name == name || leader.peers.iter().any(|p| p.name == name);
@@ -237,7 +237,7 @@ impl Cluster {
         }
         for index in removed {
             self.order(Order::Crash(index)).await?;
-            self.note(format!("{} was removed", member_name(index)));
+            self.add_to_timeline(format!("{} was removed", member_name(index)));
         }
         Ok(())
     }
@@ -255,7 +255,7 @@ impl Cluster {
     }
 
     pub(crate) fn is_removed(&self, index: usize) -> bool {
-        self.faults.lock().roster.members[index].is_removed
+        self.faults.lock().participants.members[index].is_removed
     }
 
     /// The indexes of the members for which a condition holds.
@@ -264,7 +264,7 @@ impl Cluster {
     }
 
     /// Adds a line to the timeline.
-    pub(crate) fn note(&self, text: String) {
+    pub(crate) fn add_to_timeline(&self, text: String) {
         self.faults.lock().timeline.fault(self.now, text);
     }
 

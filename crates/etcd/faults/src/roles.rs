@@ -39,9 +39,9 @@ impl Cluster {
         let follower = follower.or(followers.into_iter().next());
         let (schedule, leader) = (&mut self.faults.lock().schedule, leader.map(member_name));
         if recorded.iter().zip([&leader, &follower]).any(|(old, new)| old.is_some() && old != new) {
-            schedule.note_other_member();
+            schedule.record_other_member();
         }
-        schedule.note_roles(leader, follower);
+        schedule.record_roles(leader, follower);
         Ok(words)
     }
 
@@ -49,7 +49,7 @@ impl Cluster {
         let leader = self.leader().await?;
         let wanted = self.majority().into_iter().find(|index| member_name(*index) == name);
         let Some(wanted) = wanted.filter(|wanted| *wanted != leader) else { return Ok(()) };
-        let target_id = self.faults.lock().roster.members[wanted].id;
+        let target_id = self.faults.lock().participants.members[wanted].id;
         self.call::<Response>(leader, MoveLeaderRequest { target_id }).await?;
         self.settle().await
     }

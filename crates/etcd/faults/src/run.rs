@@ -155,7 +155,7 @@ impl Run {
         let mut cluster =
             Cluster { faults: faults.clone(), now, views, stopped, exchange: exchange.clone() };
         let steps = Box::pin(async move {
-            cluster.hear().await;
+            cluster.next_outcome().await;
             steps(&mut cluster).await
         });
         Self { steps, exchange }
@@ -193,15 +193,15 @@ impl Cluster {
 
     pub(crate) async fn outcome_of(&mut self, order: Order) -> Outcome {
         self.exchange.lock().order = Some(order);
-        self.hear().await
+        self.next_outcome().await
     }
 
-    pub(crate) fn note_compaction(&self, revision: i64) {
+    pub(crate) fn record_compaction(&self, revision: i64) {
         self.exchange.lock().compacted = Some(revision);
     }
 
     /// Waits for the host's next step.
-    async fn hear(&mut self) -> Outcome {
+    async fn next_outcome(&mut self) -> Outcome {
         let take = |_: &mut Context<'_>| {
             self.exchange.lock().news.take().map_or(Poll::Pending, Poll::Ready)
         };
@@ -214,7 +214,7 @@ impl Cluster {
                 *view = View::Down;
             } else if let View::Removed = view {
                 let state = &mut *self.faults.lock();
-                if !std::mem::replace(&mut state.roster.members[index].is_removed, true) {
+                if !std::mem::replace(&mut state.participants.members[index].is_removed, true) {
                     state.timeline.fault(now, format!("{} was removed", member_name(index)));
                 }
                 *view = View::Down;

@@ -1,8 +1,8 @@
 //! When the faults of chaos come, and where in the traffic they have come.
 //!
 //! The calls of clients pass a gate. A fault that is due waits for the next call, and the gate
-//! holds that call back until the fault has struck. So the fault has an exact [`Place`], at which a
-//! replay closes the gate again.
+//! holds that call back until the fault has struck. So the fault has an exact [`InjectionPoint`],
+//! at which a replay closes the gate again.
 //!
 //! ```text
 //!  admit ─► false          take_due        struck          finish
@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::generator::Generator;
-use crate::place::{Counter, Fingerprint, Place, Sent};
+use crate::injection_point::{Counter, Fingerprint, InjectionPoint, Sent};
 use crate::{Fault, FaultSequence, Hits, Time};
 
 /// The longest time for which the gate stays closed under a seed, and in a replay. The former is
@@ -20,8 +20,8 @@ use crate::{Fault, FaultSequence, Hits, Time};
 const SEEDED_HOLD_MS: Time = 500;
 const REPLAY_HOLD_MS: Time = 10_000;
 /// A replay waits for the call of a fault for this multiple of the recorded pause, and this time.
-const PATIENCE_FACTOR: Time = 10;
-const PATIENCE_MS: Time = 10_000;
+const CALL_TIMEOUT_FACTOR: Time = 10;
+const CALL_TIMEOUT_MS: Time = 10_000;
 /// The next steps of a replay whose calls are looked for.
 const LOOKAHEAD: usize = 256;
 /// The words of the second step of a `compact` that holds events first. They are no fault.
@@ -35,7 +35,7 @@ pub struct Scheduled {
     /// The words of the fault.
     pub words: String,
     /// Where in the traffic it has come.
-    pub place: Place,
+    pub point: InjectionPoint,
 }
 
 /// A fault that the host has to cause now.
@@ -117,15 +117,15 @@ impl Schedule {
     #[must_use]
     pub fn recorded(steps: Vec<Scheduled>) -> Self {
         let mut pending = VecDeque::new();
-        for (index, Scheduled { at, words, mut place }) in steps.into_iter().enumerate() {
-            let compaction = match (Fault::parse(words.as_bytes()), place.then.take()) {
+        for (index, Scheduled { at, words, mut point }) in steps.into_iter().enumerate() {
+            let compaction = match (Fault::parse(words.as_bytes()), point.then.take()) {
                 (Ok(Fault::Compact(held)), Some(then)) if !held.is_zero() && then.has_call() => {
                     let at = at.saturating_add(held.as_millis() as Time);
                     Some(Pending::new(index, at, COMPACTION.into(), *then))
                 }
                 _ => None,
             };
-            pending.push_back(Pending::new(index, at, words, place));
+            pending.push_back(Pending::new(index, at, words, point));
             pending.extend(compaction);
         }
         Self { pending, ..Self::default() }
@@ -139,32 +139,32 @@ impl Schedule {
             self.finish(now);
         }
         let Some(call) = self.counter.fingerprint(member, sent) else {
-            self.hits.note_traffic();
+            self.hits.record_traffic();
             return true;
         };
         self.awaited.retain(|(_, awaited)| !self.counter.is_same(awaited, &call));
         if now < self.closed_until || self.generate(now, Some(&call)) || self.reach(now, &call) {
-            self.hits.note_held_call();
+            self.hits.record_held_call();
             return false;
         }
         if self.closed_until != 0 {
-            self.note_overrun();
+            self.record_overrun();
         }
-        self.hits.note_traffic();
+        self.hits.record_traffic();
         for Pending { index, step, due, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
-            let after = step.place.after.as_ref().filter(|_| due.is_none());
+            let after = step.point.after.as_ref().filter(|_| due.is_none());
             let after = after.filter(|(_, after)| self.counter.is_same(after, &call));
             let guess = after.filter(|(_, after)| !after.has_same_key(&call));
             self.guessed.extend(guess.map(|(_, after)| (*index, after.clone())));
             *due = due.take().or(after.map(|(wait, _)| (now + wait, member.into())));
         }
         for step in self.taken.iter_mut().rev() {
-            if !step.place.note_next_call(&call) {
+            if !step.point.record_next_call(&call) {
                 break;
             }
         }
         if let Some(generator) = &mut self.generator {
-            generator.note(sent);
+            generator.record_call(sent);
         }
         self.counter.count(&call);
         self.last_call = Some((now, call));
@@ -185,10 +185,10 @@ impl Schedule {
             return self.generator.as_ref()?.wake_at();
         };
         let (ended, recorded) = self.last_fault;
-        let latest = match &first.place {
-            Place { after: Some(_), .. } if self.pending[0].due.is_some() => Time::MAX,
-            place if place.has_call() => {
-                ended + first.at.saturating_sub(recorded) * PATIENCE_FACTOR + PATIENCE_MS
+        let latest = match &first.point {
+            InjectionPoint { after: Some(_), .. } if self.pending[0].due.is_some() => Time::MAX,
+            point if point.has_call() => {
+                ended + first.at.saturating_sub(recorded) * CALL_TIMEOUT_FACTOR + CALL_TIMEOUT_MS
             }
             _ => began + first.at,
         };
@@ -205,53 +205,55 @@ impl Schedule {
     pub fn take_due(&mut self, now: Time) -> Option<Due> {
         self.wake_at().filter(|due| *due <= now)?;
         self.generate(now, None);
-        let Pending { index, step: Scheduled { at, words, place }, reached_at, due } =
+        let Pending { index, step: Scheduled { at, words, point }, reached_at, due } =
             self.pending.pop_front()?;
-        match &place.before {
+        match &point.before {
             _ if reached_at.is_some() => {}
             Some(call) if due.is_some() => self.await_call(index, call.clone()),
-            _ if place.has_call() && due.is_none() => self.deviate(index, Deviation::CallMissing),
+            _ if point.has_call() && due.is_none() => self.deviate(index, Deviation::CallMissing),
             _ => {}
         }
-        (self.is_striking, self.has_call, self.last_fault.1) = (true, place.has_call(), at);
-        self.turn = place.turn;
+        (self.is_striking, self.has_call, self.last_fault.1) = (true, point.has_call(), at);
+        self.turn = point.turn;
         let own = match (&self.generator, &reached_at) {
-            (Some(_), Some(_)) => Place { before: place.before.clone(), ..Place::default() },
+            (Some(_), Some(_)) => {
+                InjectionPoint { before: point.before.clone(), ..InjectionPoint::default() }
+            }
             _ => {
                 let after = self.last_call.clone().map(|(at, call)| (now.saturating_sub(at), call));
-                Place { after, ..Place::default() }
+                InjectionPoint { after, ..InjectionPoint::default() }
             }
         };
         if words == COMPACTION {
-            self.taken.last_mut()?.place.then = Some(own.into());
+            self.taken.last_mut()?.point.then = Some(own.into());
         } else {
             self.hits.begin_chaos(reached_at.is_some());
-            self.taken.push(Scheduled { at: now - self.began?, words: words.clone(), place: own });
+            self.taken.push(Scheduled { at: now - self.began?, words: words.clone(), point: own });
         }
-        if place.has_call() || self.generator.is_some() {
+        if point.has_call() || self.generator.is_some() {
             self.close(now);
         }
         // If the call has gone to another member this time, the two members swap their parts.
-        let waiting = place.before.map(|call| call.member).zip(reached_at);
-        let passed = place.after.zip(due).map(|((_, call), (_, member))| (call.member, member));
+        let waiting = point.before.map(|call| call.member).zip(reached_at);
+        let passed = point.after.zip(due).map(|((_, call), (_, member))| (call.member, member));
         let members = waiting.or(passed);
         let swap = |name: String| match &members {
             Some((recorded, now)) if name == *recorded => now.clone(),
             Some((recorded, now)) if name == *now => recorded.clone(),
             _ => name,
         };
-        Some(Due { words, leader: place.leader.map(swap), follower: place.follower.map(swap) })
+        Some(Due { words, leader: point.leader.map(swap), follower: point.follower.map(swap) })
     }
 
     /// Records the members that the words of the fault under way mean.
-    pub fn note_roles(&mut self, leader: Option<String>, follower: Option<String>) {
-        if let Some(Scheduled { place, .. }) = self.taken.last_mut() {
-            (place.leader, place.follower) = (leader, follower);
+    pub fn record_roles(&mut self, leader: Option<String>, follower: Option<String>) {
+        if let Some(Scheduled { point, .. }) = self.taken.last_mut() {
+            (point.leader, point.follower) = (leader, follower);
         }
     }
 
-    /// Notes that the fault under way means another member than in its record.
-    pub(crate) fn note_other_member(&mut self) {
+    /// Records that the fault under way means another member than in its record.
+    pub(crate) fn record_other_member(&mut self) {
         self.deviate(self.taken.len().saturating_sub(1), Deviation::OtherMember);
     }
 
@@ -260,7 +262,7 @@ impl Schedule {
     /// others.
     pub(crate) fn turn(&mut self, next: usize) -> usize {
         match self.taken.last_mut().filter(|_| self.hits.is_chaos) {
-            Some(step) => *step.place.turn.insert(self.turn.unwrap_or(next)),
+            Some(step) => *step.point.turn.insert(self.turn.unwrap_or(next)),
             None => next,
         }
     }
@@ -282,14 +284,19 @@ impl Schedule {
     }
 
     /// Begins the time for which a `compact` of chaos holds events. Its compaction is the next step
-    /// to be due, so that it has a place of its own.
+    /// to be due, so that it has an injection point of its own.
     pub(crate) fn hold_events(&mut self, now: Time, held: Time) {
         self.last_fault.0 = now;
         if let Some(generator) = &mut self.generator {
             generator.plan(now, held, COMPACTION.into(), None);
         } else if self.pending.front().is_none_or(|next| next.step.words != COMPACTION) {
             let (index, at) = (self.taken.len() - 1, now + held - self.began.unwrap_or(now));
-            self.pending.push_front(Pending::new(index, at, COMPACTION.into(), Place::default()));
+            self.pending.push_front(Pending::new(
+                index,
+                at,
+                COMPACTION.into(),
+                InjectionPoint::default(),
+            ));
             if self.has_call {
                 self.deviate(index, Deviation::CompactionByClock);
             }
@@ -297,10 +304,10 @@ impl Schedule {
         self.open();
     }
 
-    /// Notes that the fault under way has taken effect. The gate stays as it is.
-    pub(crate) fn note_effect(&mut self) {
+    /// Records that the fault under way has taken effect. The gate stays as it is.
+    pub(crate) fn record_effect(&mut self) {
         self.is_striking = false;
-        self.hits.note_effect();
+        self.hits.record_effect();
     }
 
     /// Begins the pause before the next fault.
@@ -350,9 +357,9 @@ impl Schedule {
     /// Makes the generator's next fault pending if it is due, before this call or during a silence.
     fn generate(&mut self, now: Time, call: Option<&Fingerprint>) -> bool {
         let Some(words) = self.generator.as_mut().and_then(|it| it.take(now)) else { return false };
-        let place = Place { before: call.cloned(), ..Place::default() };
+        let point = InjectionPoint { before: call.cloned(), ..InjectionPoint::default() };
         let reached_at = call.map(|call| call.member.clone());
-        let step = Pending::new(self.taken.len(), 0, words, place);
+        let step = Pending::new(self.taken.len(), 0, words, point);
         self.pending.push_back(Pending { reached_at, ..step });
         self.close(now);
         true
@@ -362,12 +369,12 @@ impl Schedule {
     fn reach(&mut self, now: Time, call: &Fingerprint) -> bool {
         let mut is_reached = false;
         for Pending { index, step, reached_at, .. } in self.pending.iter_mut().take(LOOKAHEAD) {
-            let before = step.place.before.as_ref().filter(|_| reached_at.is_none());
+            let before = step.point.before.as_ref().filter(|_| reached_at.is_none());
             if let Some(before) = before.filter(|before| self.counter.is_same(before, call)) {
                 self.guessed.extend((!before.has_same_key(call)).then(|| (*index, before.clone())));
                 (*reached_at, is_reached) = (Some(call.member.clone()), true);
                 // This fault may end the call uncounted. Later ones then have met its retry.
-                if step.place.after.is_none() {
+                if step.point.after.is_none() {
                     break;
                 }
             }
@@ -378,8 +385,8 @@ impl Schedule {
         is_reached
     }
 
-    /// Notes the steps that a call overtakes because the gate has been closed for too long.
-    fn note_overrun(&mut self) {
+    /// Records the steps that a call overtakes because the gate has been closed for too long.
+    fn record_overrun(&mut self) {
         let reached = self.pending.iter().take(LOOKAHEAD).filter(|next| next.reached_at.is_some());
         let mut late = Vec::from_iter(reached.map(|next| next.index));
         late.extend(self.is_striking.then(|| self.taken.len() - 1));
@@ -412,8 +419,8 @@ impl Schedule {
 }
 
 impl Pending {
-    fn new(index: usize, at: Time, words: String, place: Place) -> Self {
-        Self { index, step: Scheduled { at, words, place }, reached_at: None, due: None }
+    fn new(index: usize, at: Time, words: String, point: InjectionPoint) -> Self {
+        Self { index, step: Scheduled { at, words, point }, reached_at: None, due: None }
     }
 }
 
@@ -458,8 +465,12 @@ mod tests {
         faults
     }
 
-    fn step(at: Time, place: &str) -> Scheduled {
-        Scheduled { at, words: "heal".into(), place: Place::parse(place).expect("a place") }
+    fn step(at: Time, point: &str) -> Scheduled {
+        Scheduled {
+            at,
+            words: "heal".into(),
+            point: InjectionPoint::parse(point).expect("an injection point"),
+        }
     }
 
     #[test]
@@ -500,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_without_a_place_goes_by_its_time_and_holds_no_call() {
+    fn a_step_without_an_injection_point_goes_by_its_time_and_holds_no_call() {
         let mut schedule = Schedule::recorded(vec![step(50, "")]);
         assert_eq!(schedule.wake_at(), None);
         assert!(schedule.admit(1000, "m1", Sent::Call(&put("k", 0))));
@@ -515,14 +526,14 @@ mod tests {
         let mut schedule =
             Schedule::recorded(vec![step(1, absent), step(2, present), step(7, absent)]);
         assert_eq!(run(&mut schedule, 5, 1), [(3, "heal".into()), (3, "heal".into())]);
-        assert_eq!(schedule.wake_at(), Some(3 + 5 * PATIENCE_FACTOR + PATIENCE_MS));
+        assert_eq!(schedule.wake_at(), Some(3 + 5 * CALL_TIMEOUT_FACTOR + CALL_TIMEOUT_MS));
         assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::CallMissing)]);
     }
 
     #[test]
     fn a_step_deviates_once_the_key_comes_that_it_took_for_a_random_one() {
-        let place = r#"before call 1 of Put "orders" (key 1) at m1"#;
-        let mut schedule = Schedule::recorded(vec![step(1, place)]);
+        let point = r#"before call 1 of Put "orders" (key 1) at m1"#;
+        let mut schedule = Schedule::recorded(vec![step(1, point)]);
         assert_eq!(run(&mut schedule, 2, 1).len(), 1);
         assert!(schedule.deviations().is_empty());
         assert!(schedule.admit(9, "m1", Sent::Call(&put("orders", 0))));
@@ -531,18 +542,18 @@ mod tests {
 
     #[test]
     fn a_step_keeps_its_recorded_turn() {
-        for (place, turn) in [("turn 4", 4), ("", 1)] {
-            let mut schedule = Schedule::recorded(vec![step(0, place)]);
+        for (point, turn) in [("turn 4", 4), ("", 1)] {
+            let mut schedule = Schedule::recorded(vec![step(0, point)]);
             assert!(schedule.admit(0, "m1", Sent::Call(&put("k", 0))));
             schedule.take_due(0).expect("a fault");
-            assert_eq!((schedule.turn(1), schedule.taken()[0].place.turn), (turn, Some(turn)));
+            assert_eq!((schedule.turn(1), schedule.taken()[0].point.turn), (turn, Some(turn)));
         }
     }
 
     #[test]
     fn a_step_in_a_silence_deviates_until_the_call_after_it_comes() {
-        let place = r#"1ms after call 1 of Put "k0" (key 1) at m1; before call 1 of Put at m1"#;
-        let mut schedule = Schedule::recorded(vec![step(1, place)]);
+        let point = r#"1ms after call 1 of Put "k0" (key 1) at m1; before call 1 of Put at m1"#;
+        let mut schedule = Schedule::recorded(vec![step(1, point)]);
         assert_eq!(run(&mut schedule, 2, 5).len(), 1);
         assert_eq!(Vec::from_iter(schedule.deviations()), [(0, Deviation::CallMissing)]);
         assert!(schedule.admit(9, "m1", Sent::Call(&put("", 0))));
@@ -561,10 +572,10 @@ mod tests {
     }
 
     #[test]
-    fn a_compaction_without_a_place_goes_by_its_time() {
+    fn a_compaction_without_an_injection_point_goes_by_its_time() {
         let at_call = r#"before call 1 of Put "k0" (key 1) at m1"#;
-        for (place, deviation) in [("", None), (at_call, Some(&Deviation::CompactionByClock))] {
-            let compact = Scheduled { words: "compact 300ms".into(), ..step(1, place) };
+        for (point, deviation) in [("", None), (at_call, Some(&Deviation::CompactionByClock))] {
+            let compact = Scheduled { words: "compact 300ms".into(), ..step(1, point) };
             let mut schedule = Schedule::recorded(vec![compact]);
             assert_eq!(run(&mut schedule, 9, 120).pop(), Some((3, COMPACTION.into())));
             assert_eq!(schedule.deviations().get(&0), deviation);
@@ -574,8 +585,8 @@ mod tests {
     #[test]
     fn members_swap_their_parts_if_the_call_goes_to_another_one() {
         for when in ["before", "5ms after"] {
-            let place = format!("{when} call 1 of Put at m1; leader m1; follower m2");
-            let mut schedule = Schedule::recorded(vec![step(0, &place)]);
+            let point = format!("{when} call 1 of Put at m1; leader m1; follower m2");
+            let mut schedule = Schedule::recorded(vec![step(0, &point)]);
             assert_eq!(schedule.admit(0, "m2", Sent::Call(&put("", 0))), when != "before");
             let Due { leader, follower, .. } = schedule.take_due(5).expect("a fault");
             assert_eq!((leader.as_deref(), follower.as_deref()), (Some("m2"), Some("m1")));

@@ -75,8 +75,8 @@ struct Kept<T> {
 }
 
 impl Traffic {
-    /// Notes a request before it is carried out, because a client releases a lock by trying.
-    pub(crate) fn note_request(&mut self, now: Time, request: &Request) {
+    /// Records a request before it is carried out, because a client releases a lock by trying.
+    pub(crate) fn record_request(&mut self, now: Time, request: &Request) {
         let lease = match request {
             Request::LeaseRevoke(revoke) => Some(revoke.id),
             _ => None,
@@ -92,8 +92,8 @@ impl Traffic {
         }
     }
 
-    /// Notes what a call has done. `has_failed` is set if its client believes otherwise.
-    pub(crate) fn note_answer(
+    /// Records what a call has done. `has_failed` is set if its client believes otherwise.
+    pub(crate) fn record_answer(
         &mut self,
         now: Time,
         request: &Request,
@@ -110,51 +110,58 @@ impl Traffic {
                     continue;
                 }
                 Access::Put { key, lease } => {
-                    self.leased.note_put(key, *lease, revision, has_condition);
-                    let is_place = self.locks.note_put(key, *lease, revision);
-                    if has_condition || is_place { Kind::Guarded } else { Kind::unguarded(request) }
+                    self.leased.record_put(key, *lease, revision, has_condition);
+                    let is_queued = self.locks.record_put(key, *lease, revision);
+                    if has_condition || is_queued {
+                        Kind::Guarded
+                    } else {
+                        Kind::unguarded(request)
+                    }
                 }
                 Access::Delete(keys) => {
-                    self.leased.note_deletion(keys);
+                    self.leased.record_deletion(keys);
                     self.unread.retain(|watch| !keys.contains(&watch.keys.key));
                     Kind::Deletion
                 }
             };
             let (keys, at) = (access.written().unwrap_or_default(), TimeOfDay(now));
             let write = Write { keys, revision, at, kind };
-            self.note_write(write.clone());
+            self.record_write(write.clone());
             // A transaction is listed by its first put.
             if write.kind != Kind::Deletion && std::mem::take(&mut is_unreported) {
-                self.note_failure(write);
+                self.record_failure(write);
             }
         }
     }
 
-    /// Notes a deletion that a watch has reported.
-    pub(crate) fn note_deletion(&mut self, now: Time, key: &Bytes, revision: i64) {
-        self.locks.note_loss(now, key, revision, self.recent.iter());
+    /// Records a deletion that a watch has reported.
+    pub(crate) fn record_deletion(&mut self, now: Time, key: &Bytes, revision: i64) {
+        self.locks.record_loss(now, key, revision, self.recent.iter());
     }
 
-    /// Notes that a fault has ended a lease.
-    pub(crate) fn note_expiry(&mut self, now: Time, lease: i64, revision: i64) {
-        self.locks.places_of(lease).iter().for_each(|key| self.note_deletion(now, key, revision));
+    /// Records that a fault has ended a lease.
+    pub(crate) fn record_expiry(&mut self, now: Time, lease: i64, revision: i64) {
+        self.locks
+            .queued_keys_of(lease)
+            .iter()
+            .for_each(|key| self.record_deletion(now, key, revision));
     }
 
-    pub(crate) fn note_compacted(&mut self, now: Time, keys: Keys, revision: i64) {
+    pub(crate) fn record_compacted(&mut self, now: Time, keys: Keys, revision: i64) {
         let is_known = self.unread.iter().any(|watch| watch.keys == keys);
         if !is_known && self.unread.len() < COMPACTED_WATCHES {
             self.unread.push(Compacted { keys, revision, at: TimeOfDay(now) });
         }
     }
 
-    /// Notes a new watch. A later read, such as the test's own, then clears no suspicion.
-    pub(crate) fn note_watch(&mut self, keys: &Keys) {
+    /// Records a new watch. A later read, such as the test's own, then clears no suspicion.
+    pub(crate) fn record_watch(&mut self, keys: &Keys) {
         let resumed = self.unread.extract_if(.., |watch| watch.keys == *keys);
         resumed.for_each(|watch| self.resumed.push(watch));
     }
 
     /// Forgets the revisions of a history that has ended.
-    pub(crate) fn note_rewind(&mut self) {
+    pub(crate) fn record_rewind(&mut self) {
         (self.recent, self.locks, self.leased, self.failed) = <_>::default();
     }
 
@@ -166,8 +173,8 @@ impl Traffic {
         leases: Vec<i64>,
         revision: i64,
     ) -> Vec<i64> {
-        self.locks.note_leases(&leases, revision);
-        self.leased.note_leases(&leases, revision);
+        self.locks.record_leases(&leases, revision);
+        self.leased.record_leases(&leases, revision);
         let (holders, existing) = (self.locks.holders(), BTreeSet::from_iter(leases.clone()));
         let (with_keys, guarded) = (self.leased.leases(false), self.leased.leases(true));
         let first_in_queue = with_keys.iter().copied().filter(|id| holders.contains(id)).collect();
@@ -179,8 +186,8 @@ impl Traffic {
         choices.into_iter().map(exists).find(|ids: &Vec<i64>| !ids.is_empty()).unwrap_or(leases)
     }
 
-    /// Notes that the client of a write believes that it has failed.
-    fn note_failure(&mut self, write: Write) {
+    /// Records that the client of a write believes that it has failed.
+    fn record_failure(&mut self, write: Write) {
         let later = self.recent.iter().filter(|other| other.follows(&write));
         match later.min_by_key(|other| other.revision) {
             Some(next) if next.may_retry(&write) => self.unreported.push((write, next.clone())),
@@ -192,8 +199,8 @@ impl Traffic {
         }
     }
 
-    fn note_write(&mut self, write: Write) {
-        self.locks.note_write(&write);
+    fn record_write(&mut self, write: Write) {
+        self.locks.record_write(&write);
         self.failed.retain(|failed| {
             if write.follows(failed) && write.may_retry(failed) {
                 self.unreported.push((failed.clone(), write.clone()));

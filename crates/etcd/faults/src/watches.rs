@@ -43,7 +43,7 @@ enum State {
 }
 
 impl Watches {
-    pub(crate) fn note_request(&mut self, session: u64, create: &WatchCreateRequest) -> Keys {
+    pub(crate) fn record_request(&mut self, session: u64, create: &WatchCreateRequest) -> Keys {
         let (keys, start_revision) =
             (Keys::new(&create.key, &create.range_end), create.start_revision);
         let watch = Watch { keys: keys.clone(), start_revision, state: State::Live };

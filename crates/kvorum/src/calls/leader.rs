@@ -43,7 +43,7 @@ impl LeaderTracker {
 
     pub(crate) fn clear(&mut self) {
         self.members.clear();
-        self.leaderless.note(0, true);
+        self.leaderless.set_has_leader(0, true);
     }
 
     /// Whether all connected members report that they have no leader. False if no member is
@@ -60,7 +60,7 @@ impl LeaderTracker {
     fn update(&mut self, now: u64) {
         let is_leaderless = !self.members.is_empty()
             && self.members.values().all(|has_leader| *has_leader == Some(false));
-        self.leaderless.note(now, !is_leaderless);
+        self.leaderless.set_has_leader(now, !is_leaderless);
     }
 }
 

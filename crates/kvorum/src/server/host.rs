@@ -696,7 +696,7 @@ impl Host {
     fn report(&mut self, report: MemberReport) {
         self.callers.leaders.handle_report(self.now(), &report);
         if let Some(filter) = &mut self.filter {
-            filter.rules.note_leader(report.leader.clone());
+            filter.rules.record_leader(report.leader.clone());
         }
         let previous = self.report_sender.send_replace(Some(report.clone()));
         self.metrics.handle_report(&report, previous.as_ref());

@@ -4,7 +4,7 @@
 //! 0.412s  crash leader        the shared cluster; times count from its first client
 //! [TestLock]
 //! 0.130s  expire-lease any    the cluster with this name
-//! 0.541s  no-space  #@ PLACE  with a place in the traffic, which counts instead of the time
+//! 0.541s  no-space  #@ POINT  with a point in the traffic, which counts instead of the time
 //! ```
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use faults::{Fault, Place, Scheduled, Time};
+use faults::{Fault, InjectionPoint, Scheduled, Time};
 
 use super::chaos::Kinds;
 
@@ -26,8 +26,8 @@ const HEADER: &str = "\
 # Each has its time since the first client. `kvorum ctl fault --help` lists the faults.
 # After #@ is the call that it has hit. A replay waits for that call, instead of the time.
 ";
-/// Precedes the place of a fault.
-const PLACE_PREFIX: &str = "@ ";
+/// Precedes the injection point of a fault.
+const POINT_PREFIX: &str = "@ ";
 
 /// The faults of one cluster.
 #[derive(Clone, Debug)]
@@ -80,10 +80,10 @@ pub(crate) fn file<'a>(clusters: impl Iterator<Item = (&'a str, &'a [Scheduled])
     let mut text = HEADER.to_owned();
     for (name, steps) in clusters.filter(|(_, steps)| !steps.is_empty()) {
         text += &if name.is_empty() { "\n".into() } else { format!("\n[{name}]\n") };
-        for Scheduled { at, words, place } in steps {
+        for Scheduled { at, words, point } in steps {
             let _ = write!(text, "{:3}.{:03}s  {words}", at / 1000, at % 1000);
-            if *place != Place::default() {
-                let _ = write!(text, "  #{PLACE_PREFIX}{place}");
+            if *point != InjectionPoint::default() {
+                let _ = write!(text, "  #{POINT_PREFIX}{point}");
             }
             text.push('\n');
         }
@@ -110,13 +110,13 @@ fn parse_step(line: &str) -> Result<Scheduled> {
     let form = "write a time and a fault, such as `1.5s crash leader`";
     let mut parts = line.split(" #");
     let (line, comment) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    let place = comment.strip_prefix(PLACE_PREFIX).map(Place::parse).transpose();
-    let place = place.map_err(|form| anyhow!("after #@, {form}"))?.unwrap_or_default();
+    let point = comment.strip_prefix(POINT_PREFIX).map(InjectionPoint::parse).transpose();
+    let point = point.map_err(|form| anyhow!("after #@, {form}"))?.unwrap_or_default();
     let (time, words) = line.split_once(char::is_whitespace).context(form)?;
     let at = units::duration::parse_duration(time).map_err(|error| anyhow!("{error}; {form}"))?;
     ensure!(at <= TIME_MAX, "{time} is more than 30 days");
     Fault::parse(words.trim().as_bytes())?;
-    Ok(Scheduled { at: at.as_millis() as Time, words: words.trim().into(), place })
+    Ok(Scheduled { at: at.as_millis() as Time, words: words.trim().into(), point })
 }
 
 #[cfg(test)]
@@ -125,10 +125,10 @@ mod tests {
 
     #[test]
     fn a_file_is_read_as_it_was_written_and_as_it_is_edited() {
-        let step = |at, words: &str, place| Scheduled {
+        let step = |at, words: &str, point| Scheduled {
             at,
             words: words.into(),
-            place: Place::parse(place).unwrap(),
+            point: InjectionPoint::parse(point).unwrap(),
         };
         let shared = [step(5, "crash leader", "leader m2"), step(1500, "recover", "")];
         let own = [step(0, "compact", "")];

@@ -135,8 +135,8 @@ impl Report<'_> {
     }
 }
 
-fn line(Scheduled { words, place, .. }: &Scheduled) -> String {
-    format!("{words} {place}").trim_end().into()
+fn line(Scheduled { words, point, .. }: &Scheduled) -> String {
+    format!("{words} {point}").trim_end().into()
 }
 
 fn reason(deviation: Deviation) -> &'static str {

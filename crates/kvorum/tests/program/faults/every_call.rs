@@ -66,8 +66,8 @@ fn the_rules_end_each_call_during_a_failover_as_the_table_says() {
             let (faults, mut follower) = cluster(3, "m2");
             let _run = begin(&faults, &format!("{fault} m1"), views(3));
             let passes = follower.request(0, 0, &mut call(1, row.request()));
-            follower.note_leader(None);
-            follower.note_leader(Some("m3".into()));
+            follower.record_leader(None);
+            follower.record_leader(Some("m3".into()));
             let result = passes.then(|| answer(&mut follower, 1)).flatten();
             let result = result.unwrap_or_else(|| {
                 assert_eq!(follower.wake_at(), Some(7000), "{}", row.name);
@@ -97,7 +97,7 @@ fn a_pause_that_costs_no_leader_fails_no_write() {
 fn writes_fail_while_the_leadership_is_transferred() {
     let (faults, mut leader) = cluster(3, "m1");
     let mut follower = Filter::new(faults.clone(), "m2");
-    follower.note_leader(Some("m1".into()));
+    follower.record_leader(Some("m1".into()));
     begin(&faults, "leader", views(3));
     let transfer = |id, target_id| call(id, pb::MoveLeaderRequest { target_id }.into());
     let write = |id| call(id, put("k", "v").into());
@@ -108,7 +108,7 @@ fn writes_fail_while_the_leadership_is_transferred() {
     let error = |filter: &mut Filter, now| filter.time_out(now).remove(0).1.result.unwrap_err();
     assert_eq!(error(&mut leader, 0).text(), "raft proposal dropped");
     assert!(answer(&mut leader, 4).is_some() && leader.request(0, 0, &mut write(6)));
-    follower.note_leader(Some("m3".into()));
+    follower.record_leader(Some("m3".into()));
     assert_eq!(error(&mut follower, 7000), Error::TimeoutLeaderFail);
 }
 
@@ -332,7 +332,7 @@ fn cluster(members: usize, member: &str) -> (Faults, Filter) {
     let failover = Failover::LikeEtcd;
     let faults = Faults::new(Settings { members, election_ms: 1000, failover, is_relayed: false });
     let mut filter = Filter::new(faults.clone(), member);
-    filter.note_leader(Some("m1".into()));
+    filter.record_leader(Some("m1".into()));
     (faults, filter)
 }
 

@@ -20,7 +20,7 @@ const TABLE: &str = include_str!("../../../../../tests/faults.txt");
 /// The wait for an answer that must not come.
 const SILENCE: Duration = Duration::from_millis(300);
 /// Only a failing test waits this long.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Scene {
     cluster: Cluster,
@@ -64,7 +64,7 @@ impl Scene {
         };
         let (step, expected) = line.split_once(" => ").expect("a step and its result");
         let step: Vec<String> = step.split(' ').map(value).collect();
-        let wait = if expected == "silent" { SILENCE } else { PATIENCE };
+        let wait = if expected == "silent" { SILENCE } else { TIMEOUT };
         let seen = timeout(wait, self.take(&step)).await.unwrap_or(Ok("silent".into()));
         let (seen, (kind, rest)) = (&seen, expected.split_once(' ').unwrap_or((expected, "")));
         let holds = match (kind, seen) {

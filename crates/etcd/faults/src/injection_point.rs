@@ -1,5 +1,5 @@
-//! The place of a fault in the traffic. A fingerprint names a call so that another run of the same
-//! test can recognize it, at any speed.
+//! The injection point of a fault in the traffic. A fingerprint names a call so that another run of
+//! the same test can recognize it, at any speed.
 //!
 //! ```text
 //! before call 2 of Put "jobs/7" (key 8) at m1; leader m2
@@ -50,7 +50,7 @@ pub(crate) struct Fingerprint {
 
 /// Where in the traffic a fault has come. The default knows nothing, so the fault goes by its time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct InjectionPoint {
     /// The first call that met the fault.
     pub(crate) before: Option<Fingerprint>,
     /// For a fault that came while the clients were silent: their last call, and the time since.
@@ -60,7 +60,7 @@ pub struct Place {
     pub(crate) follower: Option<String>,
     /// The number that has chosen among several leases or clients.
     pub(crate) turn: Option<usize>,
-    /// For a `compact` that holds events first: the place of the compaction itself.
+    /// For a `compact` that holds events first: the injection point of the compaction itself.
     pub(crate) then: Option<Box<Self>>,
 }
 
@@ -121,36 +121,36 @@ impl Counter {
     }
 }
 
-impl Place {
+impl InjectionPoint {
     /// Reads what [`Display`](fmt::Display) has written.
     ///
     /// # Errors
     /// Returns the right form if the text has another one.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
-        let mut place = Self::default();
+        let mut point = Self::default();
         for part in text.split(';') {
             let words = Vec::from_iter(part.split_whitespace());
-            let (place, words) = match &words[..] {
-                ["then", rest @ ..] => (&mut **place.then.get_or_insert_default(), rest),
-                words => (&mut place, words),
+            let (point, words) = match &words[..] {
+                ["then", rest @ ..] => (&mut **point.then.get_or_insert_default(), rest),
+                words => (&mut point, words),
             };
             match *words {
                 [] => {}
                 ["before", ref call @ ..] => {
-                    place.before = Some(Fingerprint::parse(call).ok_or(FORM)?);
+                    point.before = Some(Fingerprint::parse(call).ok_or(FORM)?);
                 }
                 [time, "after", ref call @ ..] => {
                     let ms = time.strip_suffix("ms").and_then(|ms| ms.parse::<u32>().ok());
-                    place.after =
+                    point.after =
                         Some((ms.ok_or(FORM)?.into(), Fingerprint::parse(call).ok_or(FORM)?));
                 }
-                ["leader", name] => place.leader = Some(name.into()),
-                ["follower", name] => place.follower = Some(name.into()),
-                ["turn", turn] => place.turn = Some(turn.parse().map_err(|_| FORM)?),
+                ["leader", name] => point.leader = Some(name.into()),
+                ["follower", name] => point.follower = Some(name.into()),
+                ["turn", turn] => point.turn = Some(turn.parse().map_err(|_| FORM)?),
                 _ => return Err(FORM),
             }
         }
-        Ok(place)
+        Ok(point)
     }
 
     pub(crate) fn has_call(&self) -> bool {
@@ -158,9 +158,9 @@ impl Place {
     }
 
     /// Records a call as the first after the fault, unless there was one. Returns whether it is.
-    pub(crate) fn note_next_call(&mut self, call: &Fingerprint) -> bool {
+    pub(crate) fn record_next_call(&mut self, call: &Fingerprint) -> bool {
         if let Some(then) = &mut self.then {
-            then.note_next_call(call);
+            then.record_next_call(call);
         }
         let is_first = self.before.is_none();
         self.before.get_or_insert_with(|| call.clone());
@@ -200,7 +200,7 @@ impl Fingerprint {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for InjectionPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.parts().join("; "))
     }
@@ -236,7 +236,7 @@ fn first_key(request: &Request) -> &[u8] {
     }
 }
 
-/// A key as one word, without the characters that separate the parts of a place.
+/// A key as one word, without the characters that separate the parts of an injection point.
 fn escape(key: &[u8]) -> String {
     let mut word = String::new();
     for &byte in key {
@@ -263,22 +263,23 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_read_as_it_was_written() {
+    fn an_injection_point_is_read_as_it_was_written() {
         let counter = &mut Counter::default();
         let [_, _, odd, none] =
             [&b"a"[..], b"\xff; \"#", b"\xff; \"#", b""].map(|k| put(counter, k));
         let leader = Some("m2".into());
-        let then = Some(Place { before: Some(none.clone()), ..Place::default() }.into());
+        let then =
+            Some(InjectionPoint { before: Some(none.clone()), ..InjectionPoint::default() }.into());
         let (before, after) = (Some(odd), Some((7, none)));
-        let place = Place { before, after, leader, follower: None, turn: Some(3), then };
+        let point = InjectionPoint { before, after, leader, follower: None, turn: Some(3), then };
         let text = concat!(
             "7ms after call 1 of Put at m1; ",
             r#"before call 2 of Put "\xff\x3b\x20\x22#" (key 2) at m1; leader m2"#,
             "; turn 3; then before call 1 of Put at m1"
         );
-        assert_eq!((place.to_string(), Place::parse(text)), (text.into(), Ok(place)));
+        assert_eq!((point.to_string(), InjectionPoint::parse(text)), (text.into(), Ok(point)));
         for wrong in ["before", "before call x of Put at m1", "7 after call 1 of Put at m1", "m1"] {
-            assert_eq!(Place::parse(wrong), Err(FORM), "{wrong}");
+            assert_eq!(InjectionPoint::parse(wrong), Err(FORM), "{wrong}");
         }
     }
 
