@@ -77,7 +77,7 @@ impl Survey {
         survey
     }
 
-    /// Notes the ranges from a full state up to the revision `limit`, as a restore finds them.
+    /// Records the ranges from a full state up to the revision `limit`, as a restore finds them.
     /// Returns the last revision, unless a missing or damaged object prevents its restore.
     fn follow_changes(
         &mut self,
@@ -121,7 +121,7 @@ impl Survey {
         }
     }
 
-    /// Notes the missing pieces of a full state. Returns whether the state is whole.
+    /// Records the missing pieces of a full state. Returns whether the state is whole.
     fn check_state(
         &mut self,
         catalog: &Catalog,
@@ -144,7 +144,7 @@ impl Survey {
         is_whole
     }
 
-    /// Notes the missing objects with changes.
+    /// Records the missing objects with changes.
     fn check_changes(&mut self, catalog: &Catalog, extents: &BTreeMap<Name, Extent>) {
         let states = || catalog.states.iter().map(|(state, end)| (state.revision, end.after_gap));
         // The revision that the objects so far reach; `None` after one that cannot be read.

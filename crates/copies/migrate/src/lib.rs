@@ -115,7 +115,7 @@ fn upgrade_summary(bytes: &[u8]) -> Result<Option<Summary>, FileError> {
         |error: String| FileError::other(format!("the store's summary is damaged: {error}"));
     let old: old::Summary = old::read(bytes).map_err(damaged)?;
     let next = old.next.map(|(main, sub)| Revision { main: main.cast_signed(), sub });
-    let (applied, alarms) = old::applied_state(&old.note).map_err(damaged)?;
+    let (applied, alarms) = old::applied_state(&old.applied_state).map_err(damaged)?;
     Ok(Some(Summary {
         revision: old.revision.cast_signed(),
         compact_revision: old.compact_revision.cast_signed(),

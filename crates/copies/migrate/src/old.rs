@@ -59,10 +59,11 @@ pub(crate) struct Summary {
     pub(crate) target: u64,
     pub(crate) next: Option<(u64, u32)>,
     pub(crate) bytes: u64,
-    pub(crate) note: Bytes,
+    pub(crate) applied_state: Bytes,
 }
 
-/// Decodes [`Summary::note`]: the index and term of the last applied entry, and the alarms.
+/// Decodes [`Summary::applied_state`]: the index and term of the last applied entry, and the
+/// alarms.
 pub(crate) fn applied_state(bytes: &[u8]) -> Result<((u64, u64), Vec<AlarmMember>), String> {
     let (applied, alarms): (_, Vec<(u64, u32)>) = read(bytes)?;
     let alarm =

@@ -103,7 +103,7 @@ impl LocalClient {
         self.state().woken.pop()
     }
 
-    /// Notes which recipe is polled next. Returns its waker.
+    /// Records which recipe is polled next. Returns its waker.
     pub(crate) fn begin_poll(&self, recipe: u64) -> std::task::Waker {
         self.state().polled = recipe;
         Arc::new(RecipeWaker { client: self.clone(), recipe }).into()

@@ -23,23 +23,23 @@ use crate::Member;
 use crate::queue::{Queue, QueuedKey, next_changes};
 
 /// The waiters of all locks and elections of one cluster. `E` is the type of a watch.
-pub struct Waiters<E>(Shared<LiteMap<Bytes, Shared<Room<E>>>>);
+pub struct Waiters<E>(Shared<LiteMap<Bytes, Shared<WaiterGroup<E>>>>);
 
 type Shared<T> = Arc<Mutex<T>>;
 
 /// The waiters of one lock or election. Both lists are in the order of create revisions.
-struct Room<E> {
+struct WaiterGroup<E> {
     /// The keys of the queue as of `header`, each with its create revision.
     keys: VecDeque<(i64, Bytes)>,
     header: ResponseHeader,
-    feed: Feed<E>,
-    /// Each waiter by the create revision of its key, and a number that is unique in this room.
+    watch: WatchState<E>,
+    /// Each waiter by the create revision of its key, and a number that is unique in this group.
     waiters: VecDeque<((i64, u64), Waker)>,
     last_number: u64,
 }
 
-/// What keeps the keys of a room current.
-enum Feed<E> {
+/// The state of the watch that keeps the keys of a group current.
+enum WatchState<E> {
     /// No waiter follows the queue. It has a watch, unless it is still to be read.
     Free(Option<E>),
     /// A waiter reads the queue, or has its watch.
@@ -48,25 +48,25 @@ enum Feed<E> {
     Ended(Option<Error>),
 }
 
-/// How a wait in a room ends.
+/// How a wait in a group ends.
 pub(crate) enum Outcome {
     /// No older key is left, as of this header.
     First(ResponseHeader),
     /// The waiter's own key is deleted.
     Gone,
-    /// The room has lost its watch, for example by a compaction. An error with the code
+    /// The group has lost its watch, for example by a compaction. An error with the code
     /// `Unavailable` is kept for a waiter that cannot begin again, because callers retry on it.
     Unknown(Option<Error>),
 }
 
-/// A caller's place in a room. Dropping it leaves the room.
+/// A caller that waits in a group. Dropping it leaves the group.
 pub(crate) struct Waiter<'a, E> {
     all: Waiters<E>,
     name: &'a Bytes,
-    room: Shared<Room<E>>,
+    group: Shared<WaiterGroup<E>>,
     id: (i64, u64),
-    /// [`Feed::Free`] while this waiter follows the queue for all others.
-    feed: Feed<E>,
+    /// [`WatchState::Free`] while this waiter follows the queue for all others.
+    watch: WatchState<E>,
 }
 
 impl<E> Default for Waiters<E> {
@@ -82,21 +82,23 @@ impl<E> Clone for Waiters<E> {
 }
 
 impl<E> Waiters<E> {
-    /// Enters the room of a queue, with a key of this create revision. The caller must have shown
+    /// Joins the group of a queue, with a key of this create revision. The caller must have shown
     /// that it may read the queue.
     pub(crate) fn join(self, name: &Bytes, created: i64) -> Waiter<'_, E> {
-        let mut rooms = lock(&self.0);
-        let open = rooms.get(name).filter(|room| !matches!(lock(room).feed, Feed::Ended(_)));
-        let room = open.cloned().unwrap_or_else(|| Arc::new(Mutex::new(Room::new())));
-        rooms.insert(name.clone(), room.clone());
-        let id = lock(&room).add_waiter(created);
-        drop(rooms);
-        Waiter { all: self, name, room, id, feed: Feed::Taken }
+        let mut groups = lock(&self.0);
+        let open =
+            groups.get(name).filter(|group| !matches!(lock(group).watch, WatchState::Ended(_)));
+        let group = open.cloned().unwrap_or_else(|| Arc::new(Mutex::new(WaiterGroup::new())));
+        groups.insert(name.clone(), group.clone());
+        let id = lock(&group).add_waiter(created);
+        drop(groups);
+        Waiter { all: self, name, group, id, watch: WatchState::Taken }
     }
 }
 
 impl<E: crate::Events> Waiter<'_, E> {
-    /// Waits until the fate of a key is known. The room must first have reached `revision`.
+    /// Waits until a key is first in its queue, or deleted. The group must first have reached
+    /// `revision`.
     pub(crate) async fn wait<M: Member<Events = E>>(
         mut self,
         queue: &Queue<'_, M>,
@@ -108,12 +110,12 @@ impl<E: crate::Events> Waiter<'_, E> {
             if let Some(outcome) = poll_fn(|cx| self.poll(queued, revision, cx.waker())).await {
                 return Ok(outcome);
             }
-            is_opener |= matches!(self.feed, Feed::Free(None));
+            is_opener |= matches!(self.watch, WatchState::Free(None));
             match self.follow(queue).await {
                 Ok(true) => {}
-                Ok(false) => self.end_room(None),
+                Ok(false) => self.end_group(None),
                 Err(error) => {
-                    self.end_room((error.code() == Code::Unavailable).then(|| error.clone()));
+                    self.end_group((error.code() == Code::Unavailable).then(|| error.clone()));
                     if is_opener {
                         return Err(error);
                     }
@@ -124,65 +126,67 @@ impl<E: crate::Events> Waiter<'_, E> {
 
     /// Returns the outcome, or `None` if this waiter has to follow the queue.
     fn poll(&mut self, queued: &QueuedKey, revision: i64, waker: &Waker) -> Poll<Option<Outcome>> {
-        let mut room = lock(&self.room);
-        if let Some(outcome) = room.outcome(queued).filter(|_| room.header.revision >= revision) {
+        let mut group = lock(&self.group);
+        if let Some(outcome) = group.outcome(queued).filter(|_| group.header.revision >= revision) {
             return Poll::Ready(Some(outcome));
         }
-        match &room.feed {
-            Feed::Ended(error) => return Poll::Ready(Some(Outcome::Unknown(error.clone()))),
-            Feed::Free(_) => std::mem::swap(&mut self.feed, &mut room.feed),
-            Feed::Taken => {}
+        match &group.watch {
+            WatchState::Ended(error) => return Poll::Ready(Some(Outcome::Unknown(error.clone()))),
+            WatchState::Free(_) => std::mem::swap(&mut self.watch, &mut group.watch),
+            WatchState::Taken => {}
         }
-        if matches!(self.feed, Feed::Free(_)) {
+        if matches!(self.watch, WatchState::Free(_)) {
             return Poll::Ready(None);
         }
-        let index = room.position(self.id);
-        room.waiters[index].1 = waker.clone();
+        let index = group.position(self.id);
+        group.waiters[index].1 = waker.clone();
         Poll::Pending
     }
 
     /// Reads the queue, or its next changes. Returns false if these are compacted.
     async fn follow<M: Member<Events = E>>(&mut self, queue: &Queue<'_, M>) -> Result<bool> {
-        if let Feed::Free(Some(events)) = &mut self.feed {
+        if let WatchState::Free(Some(events)) = &mut self.watch {
             let response = next_changes(events).await?;
-            return Ok(response.map(|response| lock(&self.room).apply(response)).is_some());
+            return Ok(response.map(|response| lock(&self.group).apply(response)).is_some());
         }
         let read = queue.keys_by_age().await?;
-        self.feed = Feed::Free(Some(queue.events(read.header.revision, true)));
-        lock(&self.room).load(read);
+        self.watch = WatchState::Free(Some(queue.events(read.header.revision, true)));
+        lock(&self.group).load(read);
         Ok(true)
     }
 
-    fn end_room(&mut self, error: Option<Error>) {
-        self.feed = Feed::Taken;
-        let mut room = lock(&self.room);
-        room.feed = Feed::Ended(error);
-        room.wake_all();
+    fn end_group(&mut self, error: Option<Error>) {
+        self.watch = WatchState::Taken;
+        let mut group = lock(&self.group);
+        group.watch = WatchState::Ended(error);
+        group.wake_all();
     }
 }
 
 impl<E> Drop for Waiter<'_, E> {
     fn drop(&mut self) {
-        let (mut rooms, mut room) = (lock(&self.all.0), lock(&self.room));
-        let index = room.position(self.id);
-        room.waiters.remove(index);
-        if matches!(self.feed, Feed::Free(_)) {
-            std::mem::swap(&mut self.feed, &mut room.feed);
+        let (mut groups, mut group) = (lock(&self.all.0), lock(&self.group));
+        let index = group.position(self.id);
+        group.waiters.remove(index);
+        if matches!(self.watch, WatchState::Free(_)) {
+            std::mem::swap(&mut self.watch, &mut group.watch);
         }
-        match room.waiters.back() {
-            Some((_, youngest)) if matches!(room.feed, Feed::Free(_)) => youngest.wake_by_ref(),
-            None if rooms.get(self.name).is_some_and(|it| Arc::ptr_eq(it, &self.room)) => {
-                rooms.remove(self.name);
+        match group.waiters.back() {
+            Some((_, youngest)) if matches!(group.watch, WatchState::Free(_)) => {
+                youngest.wake_by_ref();
+            }
+            None if groups.get(self.name).is_some_and(|it| Arc::ptr_eq(it, &self.group)) => {
+                groups.remove(self.name);
             }
             _ => {}
         }
     }
 }
 
-impl<E> Room<E> {
+impl<E> WaiterGroup<E> {
     fn new() -> Self {
         let (keys, waiters, header) = (VecDeque::new(), VecDeque::new(), <_>::default());
-        Self { keys, header, feed: Feed::Free(None), waiters, last_number: 0 }
+        Self { keys, header, watch: WatchState::Free(None), waiters, last_number: 0 }
     }
 
     fn add_waiter(&mut self, created: i64) -> (i64, u64) {

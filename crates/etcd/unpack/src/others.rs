@@ -29,7 +29,7 @@ pub(crate) struct Others {
 }
 
 impl Others {
-    /// Notes an entry that is no plain backup, and begins with `head`. Fails if it is packed, and
+    /// Records an entry that is no plain backup, and begins with `head`. Fails if it is packed, and
     /// is not known to have something else in it.
     pub(crate) fn add(
         &mut self,

@@ -51,7 +51,7 @@ impl WatchQueue {
             // A creation, a cancellation or a progress response tells what was sent before it.
             _ => self.open.clear(),
         }
-        self.note_fragment(&new);
+        self.record_fragment(&new);
         self.queue.push_back(new);
     }
 
@@ -75,7 +75,7 @@ impl WatchQueue {
         !(response.events.is_empty() || response.created || response.canceled || is_fragment)
     }
 
-    fn note_fragment(&mut self, queued: &Queued) {
+    fn record_fragment(&mut self, queued: &Queued) {
         let Ok(response) = &queued.result else { return };
         if response.fragment {
             self.fragmented.insert(response.watch_id);

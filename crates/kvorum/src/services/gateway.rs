@@ -32,7 +32,7 @@ use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::metadata::MetadataMap;
 
-use super::repeats::{self, Answer, Fingerprint, Repeats};
+use super::dedup::{self, Answer, Deduplicator, Fingerprint};
 use super::{CLUSTER_KEY, unimplemented};
 use crate::transport::RemoteAddr;
 use crate::transport::upgrade::{Accepted, upgrade};
@@ -50,7 +50,7 @@ const ANSWER_LOST: &str = "kvorum: this request was made already, and its answer
 #[derive(Clone)]
 struct Gateway {
     grpc: Router,
-    repeats: Arc<Repeats>,
+    deduplicator: Arc<Deduplicator>,
 }
 
 /// The routes of the gateway. `grpc` has the services that it calls. Unless it `is_enabled`, it
@@ -64,7 +64,7 @@ pub(super) fn router(grpc: Router, is_enabled: bool) -> Router {
     Router::new()
         .route("/v3/{*call}", answer.clone())
         .route("/v3beta/{*call}", answer)
-        .with_state(Gateway { grpc, repeats: Arc::new(Repeats::new()) })
+        .with_state(Gateway { grpc, deduplicator: Arc::new(Deduplicator::new()) })
 }
 
 async fn answer(State(gateway): State<Gateway>, request: Request) -> Response {
@@ -101,7 +101,7 @@ async fn answer(State(gateway): State<Gateway>, request: Request) -> Response {
     let body = request.into_body().into_data_stream();
     let chunks = body.map(|chunk| chunk.map_err(|error| Status::cancelled(error.to_string())));
     let requests = requests(call, chunks);
-    match repeats::is_write(call) {
+    match dedup::is_write(call) {
         true => answer_write(gateway, call, head, requests).await,
         false => respond(invoke(gateway.grpc, call, head, requests).await),
     }
@@ -109,7 +109,7 @@ async fn answer(State(gateway): State<Gateway>, request: Request) -> Response {
 
 /// Answers a put, a deletion or a transaction. One with an id runs only once.
 async fn answer_write(
-    Gateway { grpc, repeats }: Gateway,
+    Gateway { grpc, deduplicator }: Gateway,
     call: &'static Call,
     head: tonic::Request<()>,
     requests: impl Stream<Item = Result<Vec<u8>, Status>>,
@@ -127,7 +127,7 @@ async fn answer_write(
             Err(refusal) => refusal.answer(),
         }
     };
-    match repeats.once(fingerprint, write).await {
+    match deduplicator.once(fingerprint, write).await {
         Some(answer) => answer.into_response(),
         None => refuse(&Status::unavailable(ANSWER_LOST).into()),
     }

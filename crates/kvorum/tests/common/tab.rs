@@ -159,11 +159,11 @@ impl Tab {
         u64::try_from(self.started.elapsed().as_millis()).expect("milliseconds fit in u64")
     }
 
-    fn note(&self, note: impl FnOnce(&mut Seen)) {
+    fn record(&self, update: impl FnOnce(&mut Seen)) {
         if let Some(mut seen) = self.watched.as_ref().and_then(|seen| seen.lock().ok()) {
             seen.identity = self.node.credentials().0;
             seen.revision = self.node.raft_view().map_or(0, |view| view.revision);
-            note(&mut seen);
+            update(&mut seen);
         }
     }
 
@@ -172,14 +172,14 @@ impl Tab {
         self.node.handle(self.now(), Input::LinkUp { link: RELAY_LINK, kind: LinkKind::Relay });
         loop {
             for frame in self.drain() {
-                self.note(|seen| seen.sent.push(frame.clone()));
+                self.record(|seen| seen.sent.push(frame.clone()));
                 socket.send(Message::binary(frame)).await.ok()?;
             }
             let wait = Duration::from_millis(self.node.wake_at().saturating_sub(self.now()));
             tokio::select! {
                 () = tokio::time::sleep(wait) => self.node.handle(self.now(), Input::Tick),
                 message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
-                    self.note(|seen| seen.received.push(bytes.to_vec()));
+                    self.record(|seen| seen.received.push(bytes.to_vec()));
                     self.node.handle(self.now(), Input::Frame { link: RELAY_LINK, bytes: &bytes });
                 },
             }

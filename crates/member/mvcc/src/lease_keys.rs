@@ -32,7 +32,7 @@ impl LeaseKeys {
         self.counts.remove(lease);
     }
 
-    /// Notes that the write in progress moves a key from one lease to another. 0 is no lease.
+    /// Records that the write in progress moves a key from one lease to another. 0 is no lease.
     pub(crate) fn move_key(&mut self, from: i64, to: i64) {
         let changes = [(to, 1), (from, -1)].into_iter();
         self.uncommitted.extend(changes.filter(|(lease, _)| self.counts.get(*lease).is_some()));

@@ -1,8 +1,8 @@
 //! Compares a replica with the cluster that it follows, and stops it from serving if they differ.
 //!
 //! A full comparison reads all data on both sides, so it runs only after an import, before a
-//! cutover, and on command. After each interruption of the feed, a cheaper one checks that the
-//! followed cluster was not restored from a backup meanwhile.
+//! cutover, and on command. After each interruption of the replicator, a cheaper one checks that
+//! the followed cluster was not restored from a backup meanwhile.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -118,7 +118,7 @@ impl Comparer {
     /// Compares all data. The replica stops serving if it differs, and serves again if it is equal.
     pub(super) async fn compare(&self) -> Comparison {
         let differed = self.member.state().differs_at != 0;
-        let mut result = self.compare_patiently().await;
+        let mut result = self.compare_with_retries().await;
         match &result {
             Comparison::Different { revision, reason } => {
                 if let Error::Other(Code::FailedPrecondition, text) =
@@ -143,7 +143,7 @@ impl Comparer {
 
     /// Repeats a comparison that fails, or finds a difference for the first time: etcd's hash of an
     /// empty store depends on how far a compaction has got.
-    async fn compare_patiently(&self) -> Comparison {
+    async fn compare_with_retries(&self) -> Comparison {
         let mut result = self.compare_once().await.unwrap_or_else(Comparison::NotCompared);
         for _ in 1..TRIES {
             if matches!(result, Comparison::Equal { .. }) || self.status.is_source_down() {
@@ -275,8 +275,8 @@ impl Comparer {
         tokio::try_join!(ours, self.source.call(range.clone()))
     }
 
-    /// Whether the feed can go on after `revision`: false if the followed cluster has compacted it.
-    /// Fails if that cluster has another history now.
+    /// Whether the replicator can go on after `revision`: false if the followed cluster has
+    /// compacted it. Fails if that cluster has another history now.
     pub(super) async fn can_resume(&self, revision: i64) -> Result<bool> {
         let difference = match self.source.settings.prefix.is_empty() {
             true => self.compare_last_changes(revision).await,

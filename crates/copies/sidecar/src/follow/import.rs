@@ -142,7 +142,7 @@ impl Importer<'_> {
     /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted, and
     /// saves those keys, with the ones that it has created again. Fails if a key that has not
     /// changed there since the local `revision` is different here: that cluster may have been
-    /// restored since the feed has last checked it.
+    /// restored since the replicator has last checked it.
     async fn reconcile_keys(
         &self,
         loaded: &Loaded,

@@ -61,7 +61,7 @@ pub(super) async fn propose(member: &Member, mut request: FollowRequest) -> Resu
     member.call(request).await
 }
 
-/// Proposes a request that does not come from the feed, and may overlap with an import.
+/// Proposes a request that does not come from the replicator, and may overlap with an import.
 pub(super) async fn propose_out_of_band(
     member: &Member,
     state: OutOfBand,

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!                  backup, then a watch                    Request::Follow
-//!  followed ─────────────────────────────► feed ─────────────────────────────► log ─► each member
+//!  followed ──────────────────────────► replicator ──────────────────────────► log ─► each member
 //!  cluster  ◄── writes, logins ──┐         (at the leader)                                 │
 //!           ◄── newest revision? ┴─ router ◄── requests of clients ──► reads, watches ─────┘
 //! ```
@@ -12,11 +12,11 @@
 //! the followed cluster for its revision, and waits until this member has reached it.
 //!
 //! The followed cluster is not trusted: its members may lag, be old, or be restored from a backup.
-//! `feed` and `import` check what it sends before they apply it, and `compare` checks the result.
+//! `replicator` and `import` check what it sends before they apply it, and `compare` checks the
+//! result.
 
 mod batcher;
 mod compare;
-mod feed;
 mod finish;
 mod import;
 mod leader;
@@ -26,6 +26,7 @@ mod newest;
 mod operator;
 mod prefix;
 mod replica;
+mod replicator;
 mod router;
 mod saved_keys;
 mod source;

@@ -10,11 +10,11 @@ use api::follow::{FinishRequest, FinishResponse, VerifyResponse};
 use api::sidecar::SessionMessage;
 
 use super::compare::Comparer;
-use super::feed::Feed;
 use super::finish::Cutover;
 use super::import::Importer;
 use super::leader::LeaderCheck;
 use super::prefix;
+use super::replicator::Replicator;
 use super::router::Router;
 use super::source::Source;
 use super::status::Status;
@@ -67,7 +67,7 @@ impl Replica {
     pub(super) async fn run(&self) {
         let Self { source, member, status, waits, leader, comparer, users, cutover, .. } = self;
         let importer = Importer { source, member, status, comparer, users };
-        let feed = Feed { source, member, status, waits, comparer, cutover, importer };
+        let replicator = Replicator { source, member, status, waits, comparer, cutover, importer };
         // Other members, and replicas of this one, tell by this line that this member follows.
         status.update(|_| {});
         tokio::select! {
@@ -81,7 +81,7 @@ impl Replica {
             never = leader.watch_leader() => match never {},
             never = comparer.compare_after_imports() => match never {},
             never = users.poll() => match never {},
-            reason = feed.run() => member.host.halt(reason),
+            reason = replicator.run() => member.host.halt(reason),
         }
         member.update_status(|lines| (lines.follow, lines.is_unfed) = (String::new(), false));
         member.host.set_follow_lag(None);

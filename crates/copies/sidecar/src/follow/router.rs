@@ -35,7 +35,7 @@ const PERMISSION_TTL: Duration = Duration::from_secs(2);
 const MAX_PERMISSIONS: usize = 10_000;
 /// How long a cluster that seems to be down gets to check a permission. A member without a majority
 /// can still do that.
-const PROBE_PATIENCE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a member may take to learn that its cluster has begun a cutover.
 const INTENT_DELAY: Duration = Duration::from_secs(2);
 /// The memory overhead of the task that routes a request.
@@ -191,7 +191,7 @@ impl Router {
                 biased;
                 answer = self.operator.log_in(login) => Ok(Route::Answered(Box::new(answer?))),
                 route = self.forward(request, token) => route,
-                error = self.until_out_of_patience() => Err(error),
+                error = self.until_probe_times_out() => Err(error),
             };
         }
         self.check_equal()?;
@@ -267,7 +267,7 @@ impl Router {
             let answer = tokio::select! {
                 biased;
                 answer = self.source.send(probe, token) => answer,
-                error = self.until_out_of_patience() => Err(error),
+                error = self.until_probe_times_out() => Err(error),
             };
             match answer {
                 // The first releases of etcd 3.6 want root for a status. The user is logged in.
@@ -297,8 +297,8 @@ impl Router {
         Err(Error::Other(Code::FailedPrecondition, text.into()))
     }
 
-    async fn until_out_of_patience(&self) -> Error {
-        join(self.status.until_source_is_down(), sleep(PROBE_PATIENCE)).await;
+    async fn until_probe_times_out(&self) -> Error {
+        join(self.status.until_source_is_down(), sleep(PROBE_TIMEOUT)).await;
         self.operator.refusal()
     }
 

@@ -26,7 +26,7 @@ pub(super) struct Report {
     pub(super) idle_leader: Option<u64>,
     /// The result of the last comparison.
     pub(super) comparison: String,
-    /// The error that has interrupted the feed.
+    /// The error that has interrupted the replicator.
     pub(super) interruption: Option<String>,
     /// The reason why the users could not be brought up to date.
     pub(super) users: Option<String>,

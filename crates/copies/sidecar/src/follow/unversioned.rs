@@ -90,7 +90,7 @@ pub(super) async fn behind_fence(
 async fn new_compaction(source: &Source, local: &Local) -> Result<i64, Error> {
     let known = local.compact_revision.max(1);
     let compact_revision = source.first_readable(known, local.revision).await?;
-    // Keep the history while the feed has a gap: the followed cluster may have been restored.
+    // Keep the history while the replicator has a gap: the followed cluster may have been restored.
     let is_new = compact_revision > known && !source.is_compacted(local.revision).await?;
     Ok(if is_new { compact_revision } else { 0 })
 }

@@ -14,12 +14,12 @@ use crate::runtime::timeout;
 /// How long a request waits for this member's state, for example to reach a revision.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// Waits with a time limit, and tells the feed that somebody is waiting.
+/// Waits with a time limit, and tells the replicator that somebody is waiting.
 pub(super) struct Waits {
     member: Arc<Member>,
     status: Arc<Status>,
-    /// Makes the feed (the task that watches the followed cluster) send a progress request, because
-    /// a client is waiting for a revision.
+    /// Makes the replicator (the task that watches the followed cluster) send a progress request,
+    /// because a client is waiting for a revision.
     progress_wanted: Notify,
 }
 

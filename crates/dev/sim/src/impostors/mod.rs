@@ -213,7 +213,7 @@ impl HostileRelay {
         let claimed = if has_guest && self.random.in_1000(150) { GUEST } else { victim };
         let seen = || self.seen.iter().filter(|(identity, _)| identity.name == claimed);
         let boots: Vec<Boot> = seen().map(|(identity, _)| identity.boot).collect();
-        let (mut me, key) = seen().next_back().cloned().expect("the member was noted");
+        let (mut me, key) = seen().next_back().cloned().expect("the member was recorded");
         let next = Boot { counter: me.boot.counter + 1, nonce: self.random.next_u64() };
         match self.random.between(0, 3) {
             0 => self.stats.count("impostors with a member's boot", 1),

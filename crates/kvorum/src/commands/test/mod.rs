@@ -99,7 +99,7 @@ pub(super) async fn run(args: TestArgs) -> Result<u8> {
     let builder = args.builder().chaos(plans.as_ref().map(|plans| plans.of("")));
     let cluster = args.port.into_iter().fold(builder, ClusterBuilder::port).start().await?;
     if let Some(Plans::Seeded { seed, .. }) = plans.as_deref() {
-        say(&format!("chaos with --seed {seed}\n"));
+        print_notice(&format!("chaos with --seed {seed}\n"));
     }
     // The first one marks the processes of this command, because no other has the cluster's port.
     let variables = [
@@ -132,7 +132,7 @@ async fn serve(clusters: Clusters) -> Result<u8> {
 }
 
 /// Prints to standard error, which may be closed.
-fn say(text: &str) {
+fn print_notice(text: &str) {
     let _ = write!(io::stderr(), "kvorum test: {text}");
 }
 

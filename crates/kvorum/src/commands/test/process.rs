@@ -13,7 +13,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 use super::signals::Signals;
-use super::{FAILED, say};
+use super::{FAILED, print_notice};
 use crate::commands::child;
 use crate::transport::descriptors;
 
@@ -59,14 +59,14 @@ pub(super) async fn run(
     let mut child = match spawned {
         Ok(child) => child,
         Err(error) => {
-            say(&format!("cannot run {}: {error}\n", program.display()));
+            print_notice(&format!("cannot run {}: {error}\n", program.display()));
             let is_missing = error.kind() == ErrorKind::NotFound;
             return Ok(Ended::NotStarted(if is_missing { NOT_FOUND } else { NOT_EXECUTABLE }));
         }
     };
     let status = signals.forward_until_end(&mut child).await;
     let (name, value) = &variables[0];
-    let linger = if signals.has_heard { LINGER_AFTER_SIGNAL } else { LINGER };
+    let linger = if signals.has_received { LINGER_AFTER_SIGNAL } else { LINGER };
     end_leftovers(&format!("{name}={value}"), linger).await;
     Ok(status.context("cannot wait for the command")?.into())
 }
@@ -78,7 +78,9 @@ async fn end_leftovers(marker: &str, linger: Duration) {
     }
     match child::kill_all(None, Some(marker)) {
         0 => {}
-        count => say(&format!("killed processes that the command left running: {count}\n")),
+        count => {
+            print_notice(&format!("killed processes that the command left running: {count}\n"));
+        }
     }
 }
 

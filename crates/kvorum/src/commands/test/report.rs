@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use faults::{Deviation, Scheduled, Verdict};
 
-use super::say;
+use super::print_notice;
 use crate::testing::Summary;
 use crate::testing::plan::{self, Plans};
 
@@ -28,17 +28,24 @@ impl Report<'_> {
         for (name, Summary { timeline, .. }) in &self.summaries {
             if !timeline.is_empty() && (self.plans.is_some() || self.has_failed) {
                 let title = "faults, and the errors that clients were given";
-                say(&format!("{}{title}:\n{timeline}", of(name)));
+                print_notice(&format!("{}{title}:\n{timeline}", of(name)));
             }
         }
         for (name, Summary { suspicions, .. }) in &self.summaries {
             if !suspicions.is_empty() {
-                say(&format!("{}suspicions, from the traffic alone:\n{suspicions}", of(name)));
+                print_notice(&format!(
+                    "{}suspicions, from the traffic alone:\n{suspicions}",
+                    of(name)
+                ));
             }
         }
         for (name, Summary { unfired, .. }) in &self.summaries {
             if !unfired.is_empty() {
-                say(&format!("{}armed, and never fired: {}\n", of(name), unfired.join(", ")));
+                print_notice(&format!(
+                    "{}armed, and never fired: {}\n",
+                    of(name),
+                    unfired.join(", ")
+                ));
             }
         }
         if let Some(plans) = self.plans {
@@ -49,8 +56,10 @@ impl Report<'_> {
     fn print_chaos(&self, plans: &Plans) {
         let any = |holds: fn(&Summary) -> bool| self.summaries.iter().any(|(_, one)| holds(one));
         if !any(|summary| summary.has_client) {
-            return say("no client has made a request, so there was no fault. Do the tests use \
-                 ETCD_ENDPOINTS or KVORUM_CLUSTERS? Was their result cached (go test -count=1)?\n");
+            return print_notice(
+                "no client has made a request, so there was no fault. Do the tests use \
+                 ETCD_ENDPOINTS or KVORUM_CLUSTERS? Was their result cached (go test -count=1)?\n",
+            );
         }
         if let Plans::Recorded(recorded) = plans {
             recorded.iter().for_each(|(name, steps)| self.print_replay(name, steps));
@@ -59,7 +68,10 @@ impl Report<'_> {
             // A seed draws some faults in vain, which is no news unless they are all.
             let is_news = !hits.has_effect() || matches!(plans, Plans::Recorded(_));
             if let Some((count, first)) = hits.failures().filter(|_| is_news) {
-                say(&format!("faults without effect in {}: {count}. {first}\n", shown(name)));
+                print_notice(&format!(
+                    "faults without effect in {}: {count}. {first}\n",
+                    shown(name)
+                ));
             }
         }
         if let Plans::Seeded { is_early, .. } = plans {
@@ -75,7 +87,7 @@ impl Report<'_> {
                 }
                 _ => "",
             };
-            return say(&format!(
+            return print_notice(&format!(
                 "the clients have ended before the first fault, or their clusters are too \
                  small for the chosen ones{unused}\n"
             ));
@@ -84,7 +96,7 @@ impl Report<'_> {
         if self.has_failed {
             self.leave_record(*seed);
         }
-        say(&format!("{} --seed {seed} repeats these faults\n", self.chaos_flags));
+        print_notice(&format!("{} --seed {seed} repeats these faults\n", self.chaos_flags));
     }
 
     /// Says where the replay of a cluster has departed from its recorded steps.
@@ -92,20 +104,25 @@ impl Report<'_> {
         let own = self.summaries.iter().find(|(own, one)| own == name && one.has_client);
         let name = shown(name);
         let Some((_, Summary { steps, deviations, .. })) = own else {
-            return say(&format!(
+            return print_notice(&format!(
                 "the faults for {name} were not replayed: it has had no client\n"
             ));
         };
         for (index, deviation) in deviations.iter().take(NAMED) {
             let (step, reason) = (line(&recorded[*index]), reason(*deviation));
-            say(&format!("not replayed in {name}, because {reason}: {step}\n"));
+            print_notice(&format!("not replayed in {name}, because {reason}: {step}\n"));
         }
         if deviations.len() > NAMED {
-            say(&format!("not replayed in {name}: {} more faults\n", deviations.len() - NAMED));
+            print_notice(&format!(
+                "not replayed in {name}: {} more faults\n",
+                deviations.len() - NAMED
+            ));
         }
         if let Some(next) = recorded.get(steps.len()).map(line) {
             let (done, all) = (steps.len(), recorded.len());
-            say(&format!("{name} has ended after {done} of its {all} faults; next was: {next}\n"));
+            print_notice(&format!(
+                "{name} has ended after {done} of its {all} faults; next was: {next}\n"
+            ));
         }
     }
 
@@ -120,7 +137,10 @@ impl Report<'_> {
             names.push(format!("and {} more", count - NAMED));
         }
         if count > 0 {
-            say(&format!("{title} {count} of {all} clusters: {}{advice}\n", names.join(", ")));
+            print_notice(&format!(
+                "{title} {count} of {all} clusters: {}{advice}\n",
+                names.join(", ")
+            ));
         }
     }
 
@@ -128,7 +148,7 @@ impl Report<'_> {
         let steps = self.summaries.iter().map(|(name, summary)| (&**name, &*summary.steps));
         let path = self.record.clone().unwrap_or_else(|| format!("kvorum-chaos-{seed}.txt").into());
         let (text, shown) = (plan::file(steps), path.display());
-        say(&match fs::write(&path, &text) {
+        print_notice(&match fs::write(&path, &text) {
             Ok(()) => format!("the faults are in a file that you can edit: --replay {shown}\n"),
             Err(error) => format!("cannot write {shown}: {error}. It would be:\n{text}"),
         });

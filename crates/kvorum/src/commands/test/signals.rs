@@ -40,7 +40,7 @@ const WITNESS: &str =
 
 pub(super) struct Signals {
     streams: Vec<(Signal, unix::Signal)>,
-    pub(super) has_heard: bool,
+    pub(super) has_received: bool,
 }
 
 struct Witness(Child);
@@ -54,7 +54,7 @@ impl Signals {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
         let ignored = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-        let mut signals = Self { streams: Vec::new(), has_heard: false };
+        let mut signals = Self { streams: Vec::new(), has_received: false };
         signals
             .listen(|signal| ignored.is_some_and(|mask| mask >> (signal.as_raw() - 1) & 1 == 0))?;
         Ok(signals)
@@ -71,21 +71,21 @@ impl Signals {
                 signal = self.next() => signal,
                 status = child.wait() => break status,
             };
-            self.has_heard = true;
+            self.has_received = true;
             sleep(GROUP_DELAY).await;
             let is_for_group = match &mut witness {
                 Some(witness) => witness.has_ended().await,
                 None => false,
             };
-            let mut heard = vec![first];
-            heard.extend(std::iter::from_fn(|| self.next().now_or_never()));
-            heard.dedup();
+            let mut received = vec![first];
+            received.extend(std::iter::from_fn(|| self.next().now_or_never()));
+            received.dedup();
             if is_for_group {
                 witness = Witness::start(id);
             }
             if !(is_for_group && getpgid(Some(id)).is_ok_and(|group| group == getpgrp())) {
                 // This fails if the command has just ended.
-                heard.into_iter().for_each(|signal| _ = kill_process(id, signal));
+                received.into_iter().for_each(|signal| _ = kill_process(id, signal));
             }
         };
         if let Some(Witness(mut witness)) = witness {

@@ -219,15 +219,15 @@ impl Trial<'_> {
         let _ = transport::json(self.login_at, "/v3/lease/grant", Some(&root), lease).await;
         let (mut callers, mut faults) = (self.callers(authority).await, Vec::new());
         for row in CALLS {
-            for way in self.ways(row.0) {
+            for protocol in self.protocols(row.0) {
                 for index in 0..callers.len() {
                     let caller = &callers[index];
                     // A certificate names a user only for gRPC.
-                    if caller.has_certificate && !matches!(way, Way::Grpc(_)) {
+                    if caller.has_certificate && !matches!(protocol, Protocol::Grpc(_)) {
                         continue;
                     }
-                    let outcome = timeout(WAIT, self.send(way, caller, row)).await;
-                    let what = format!("{:?} {} {way:?}, {}", self.port, row.0, caller.name);
+                    let outcome = timeout(WAIT, self.send(protocol, caller, row)).await;
+                    let what = format!("{:?} {} {protocol:?}, {}", self.port, row.0, caller.name);
                     let outcome = outcome.unwrap_or_else(|_| panic!("{what}: no answer"));
                     if !self.is_right(row, caller, &outcome) {
                         faults.push(format!("{what}: {:.300}", format!("{outcome:?}")));
@@ -244,30 +244,39 @@ impl Trial<'_> {
     }
 
     /// The ways to make a call at this port.
-    fn ways(&self, name: &str) -> Vec<Way<'_>> {
-        let mut ways = Vec::new();
+    fn protocols(&self, name: &str) -> Vec<Protocol<'_>> {
+        let mut protocols = Vec::new();
         for method in self.methods.iter().filter(|method| name_of(method) == name) {
-            ways.extend([Way::Grpc(method), Way::GrpcWeb(method)]);
+            protocols.extend([Protocol::Grpc(method), Protocol::GrpcWeb(method)]);
         }
         for call in gateway::calls().filter(|call| name_of(call.method) == name) {
-            ways.extend([Way::Json(call.path), Way::WebSocket(call.path)]);
+            protocols.extend([Protocol::Json(call.path), Protocol::WebSocket(call.path)]);
         }
         let has_relay = matches!(self.port, Port::Client | Port::Hub);
         if has_relay && (name == "Watch" || Request::named(name, b"").is_some()) {
-            ways.push(Way::Console);
+            protocols.push(Protocol::Console);
         }
-        ways
+        protocols
     }
 
-    async fn send(&self, way: Way<'_>, caller: &Caller, (name, _, json, _): &Row) -> Outcome {
+    async fn send(
+        &self,
+        protocol: Protocol<'_>,
+        caller: &Caller,
+        (name, _, json, _): &Row,
+    ) -> Outcome {
         let (address, token) = (self.address, caller.token.as_deref());
         let message = protobuf(name, json);
-        match way {
-            Way::Grpc(method) => transport::grpc(&caller.channel, method, token, &message).await,
-            Way::GrpcWeb(method) => transport::grpc_web(address, method, token, &message).await,
-            Way::Json(path) => transport::json(address, path, token, json).await,
-            Way::WebSocket(path) => transport::websocket(address, path, token, json).await,
-            Way::Console => {
+        match protocol {
+            Protocol::Grpc(method) => {
+                transport::grpc(&caller.channel, method, token, &message).await
+            }
+            Protocol::GrpcWeb(method) => {
+                transport::grpc_web(address, method, token, &message).await
+            }
+            Protocol::Json(path) => transport::json(address, path, token, json).await,
+            Protocol::WebSocket(path) => transport::websocket(address, path, token, json).await,
+            Protocol::Console => {
                 // Every console also claims to be the member's own process.
                 let token = token.unwrap_or_default().into();
                 let credentials = Credentials { token, ..Credentials::own() };
@@ -292,7 +301,7 @@ impl Trial<'_> {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Way<'a> {
+enum Protocol<'a> {
     Grpc(&'a str),
     GrpcWeb(&'a str),
     Json(&'a str),

@@ -19,7 +19,7 @@ pub(super) const WRITERS: usize = 50;
 /// The writes before the work begins, so that all connections are open and all writers are busy.
 const WARM_UP_WRITES: u64 = 4 * WRITERS as u64;
 /// The limit on a write with all its attempts, and on the wait for the next event.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -149,7 +149,7 @@ pub(super) async fn during<T>(
 
     let mut seen = Seen::default();
     while seen.times.len() < writes.len() || !arrivals.is_empty() {
-        let Ok(arrival) = timeout(PATIENCE, arrivals.recv()).await else { break };
+        let Ok(arrival) = timeout(TIMEOUT, arrivals.recv()).await else { break };
         let (time, response) = arrival.context("the server has ended the watches")?;
         response.context("a watch has failed")?.iter().try_for_each(|it| seen.add(it, time))?;
     }
@@ -170,8 +170,8 @@ async fn keep_writing(
     while !progress.is_over.load(Ordering::Relaxed) {
         let (sent, index) = (Instant::now(), writes.len() % objects.len());
         let object = &mut objects[index];
-        let written = timeout(PATIENCE, write(&mut *writer, object, &progress)).await;
-        let revision = written.with_context(|| format!("a write took over {PATIENCE:?}"))??;
+        let written = timeout(TIMEOUT, write(&mut *writer, object, &progress)).await;
+        let revision = written.with_context(|| format!("a write took over {TIMEOUT:?}"))??;
         object.acknowledge(revision);
         writes.push(Write { revision, sent, answered: Instant::now() });
         progress.writes.fetch_add(1, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! The feed of a read replica: this cluster's leader watches the cluster that it follows, and
+//! The replicator of a read replica: this cluster's leader watches the cluster that it follows, and
 //! proposes each change to its own raft log.
 
 use std::convert::Infallible;
@@ -32,7 +32,7 @@ const NO_SPACE_DELAY: Duration = Duration::from_secs(5 * 60);
 const NO_SPOOL_DELAY: Duration = Duration::from_secs(60);
 /// How often a progress request is sent on a watch of a prefix.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-/// How often the feed polls for leases, compactions and whether authentication is enabled.
+/// How often the replicator polls for leases, compactions and whether authentication is enabled.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A watch counts as broken if it stays silent for this long although there are changes.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -47,7 +47,7 @@ struct Watch {
     failovers: watch::Receiver<()>,
 }
 
-/// The followed cluster, as the feed has found it.
+/// The followed cluster, as the replicator has found it.
 #[derive(Clone, Copy)]
 struct Cluster {
     id: u64,
@@ -69,8 +69,8 @@ impl Cluster {
 /// The followed cluster no longer has, or does not send, changes that were not replicated yet.
 struct Gap;
 
-/// The parts that the feed uses. Its position is in the replicated state.
-pub(super) struct Feed<'a> {
+/// The parts that the replicator uses. Its position is in the replicated state.
+pub(super) struct Replicator<'a> {
     pub(super) source: &'a Source,
     pub(super) member: &'a Member,
     pub(super) status: &'a Status,
@@ -80,20 +80,20 @@ pub(super) struct Feed<'a> {
     pub(super) importer: Importer<'a>,
 }
 
-impl Feed<'_> {
-    /// Runs the feed whenever this member leads, and is not known to differ from the followed
+impl Replicator<'_> {
+    /// Runs the replicator whenever this member leads, and is not known to differ from the followed
     /// cluster. Returns only on a permanent error, with its text.
     pub(super) async fn run(&self) -> String {
         let mut logged = None;
-        let feeds = |state: &MemberState| state.leads && state.differs_at == 0;
+        let replicates = |state: &MemberState| state.leads && state.differs_at == 0;
         loop {
-            self.member.until(feeds).await;
+            self.member.until(replicates).await;
             let error = tokio::select! {
                 biased;
                 Err(error) = self.follow() => error,
-                () = self.member.until(|state| !feeds(state)) => continue,
+                () = self.member.until(|state| !replicates(state)) => continue,
             };
-            if !feeds(&self.member.state()) {
+            if !replicates(&self.member.state()) {
                 continue;
             }
             // A replica that has data goes on serving it until its disk has more space.
@@ -309,7 +309,7 @@ impl Feed<'_> {
     }
 }
 
-/// The text of an error of the feed, with what the operator can do about it.
+/// The text of an error of the replicator, with what the operator can do about it.
 fn with_advice(error: &Error) -> String {
     let text = error.text().trim_start_matches("kvorum: ");
     let advice = match error {

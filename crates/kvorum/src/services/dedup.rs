@@ -73,9 +73,9 @@ impl Fingerprint {
 }
 
 /// The running and the recent writes of a gateway.
-pub(super) struct Repeats(Mutex<Memory>);
+pub(super) struct Deduplicator(Mutex<Memory>);
 
-impl Repeats {
+impl Deduplicator {
     pub(super) fn new() -> Self {
         Self(Mutex::new(Memory::new()))
     }
@@ -89,7 +89,7 @@ impl Repeats {
         let arrival = self.memory().arrive(fingerprint, Instant::now());
         match arrival {
             Arrival::First => {
-                let mut running = Running { repeats: self, fingerprint, answer: None };
+                let mut running = Running { deduplicator: self, fingerprint, answer: None };
                 running.answer.insert(write.await).clone().into()
             }
             Arrival::WhileRunning(mut ended) => {
@@ -109,14 +109,14 @@ impl Repeats {
 /// Records the end of a write when it is dropped. A write whose caller has gone ends without an
 /// answer, and may still be applied.
 struct Running<'a> {
-    repeats: &'a Repeats,
+    deduplicator: &'a Deduplicator,
     fingerprint: Fingerprint,
     answer: Option<Answer>,
 }
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.repeats.memory().end(self.fingerprint, self.answer.take(), Instant::now());
+        self.deduplicator.memory().end(self.fingerprint, self.answer.take(), Instant::now());
     }
 }
 
@@ -230,10 +230,10 @@ mod tests {
 
     #[test]
     fn a_copy_waits_for_the_answer_of_a_running_write() {
-        let (repeats, (answer, answered)) = (Repeats::new(), oneshot::channel());
+        let (deduplicator, (answer, answered)) = (Deduplicator::new(), oneshot::channel());
         let write = async { answered.await.expect("an answer") };
-        let mut first = Box::pin(repeats.once(numbered(1), write));
-        let mut copy = Box::pin(repeats.once(numbered(1), must_not_run()));
+        let mut first = Box::pin(deduplicator.once(numbered(1), write));
+        let mut copy = Box::pin(deduplicator.once(numbered(1), must_not_run()));
         assert_eq!((first.as_mut().now_or_never(), copy.as_mut().now_or_never()), (None, None));
         answer.send(answer_of(3)).expect("send");
         assert_eq!(first.now_or_never(), Some(Some(answer_of(3))));
@@ -242,13 +242,13 @@ mod tests {
 
     #[test]
     fn the_copies_of_an_abandoned_write_do_not_run() {
-        let repeats = Repeats::new();
-        let mut first = Box::pin(repeats.once(numbered(1), pending()));
-        let mut copy = Box::pin(repeats.once(numbered(1), must_not_run()));
+        let deduplicator = Deduplicator::new();
+        let mut first = Box::pin(deduplicator.once(numbered(1), pending()));
+        let mut copy = Box::pin(deduplicator.once(numbered(1), must_not_run()));
         assert_eq!((first.as_mut().now_or_never(), copy.as_mut().now_or_never()), (None, None));
         drop(first);
         assert_eq!(copy.now_or_never(), Some(None));
-        assert_eq!(repeats.once(numbered(1), must_not_run()).now_or_never(), Some(None));
+        assert_eq!(deduplicator.once(numbered(1), must_not_run()).now_or_never(), Some(None));
     }
 
     #[test]
