@@ -4,11 +4,11 @@ use api::limits::BOOTS_KEPT;
 use api::report::Role;
 use storage::Crash;
 
-use super::Class;
+use super::GuestSimulation;
 
 const VOTER: &str = "1";
 
-impl Class {
+impl GuestSimulation {
     pub(super) fn check_absence(&mut self) -> Result<(), String> {
         // A guest may see a boot whose handshake the voter does not finish.
         let boots = self.random.pick(&[1, 10]).unwrap_or(1);
@@ -64,7 +64,7 @@ impl Class {
             // Each of these boots begins a term, whose first entry may contradict the lost ones.
             for _ in 0..3 {
                 self.boot_alone(1)?;
-                self.wait("the copy does not lead", |class| class.leads(VOTER))?;
+                self.wait("the copy does not lead", |simulation| simulation.leads(VOTER))?;
                 self.run(100);
             }
         } else {
@@ -72,10 +72,10 @@ impl Class {
             self.boot_alone(boots)?;
         }
         self.guests.iter().for_each(|guest| self.cluster.link(guest));
-        self.wait("a rolled-back voter goes on", |class| {
+        self.wait("a rolled-back voter goes on", |simulation| {
             // If the copy has other entries in the same term, only the guests' data differs.
-            let have_stopped = || class.guests.iter().all(|it| class.is_refused(it, ""));
-            class.is_refused(VOTER, "older") || has_run_earlier_release && have_stopped()
+            let have_stopped = || simulation.guests.iter().all(|it| simulation.is_refused(it, ""));
+            simulation.is_refused(VOTER, "older") || has_run_earlier_release && have_stopped()
         })
     }
 

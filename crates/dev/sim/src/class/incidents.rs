@@ -1,9 +1,10 @@
-//! What happens to a class between its rests. Each incident ends by itself, and no put follows.
+//! What happens to the guests between their rests. Each incident ends by itself, and no put
+//! follows.
 
 use api::kv::PutRequest;
 use storage::Crash;
 
-use super::Class;
+use super::GuestSimulation;
 use crate::net::{Filter, FrameFault};
 
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +25,7 @@ enum Incident {
     RelayCrash,
 }
 
-impl Class {
+impl GuestSimulation {
     pub(super) fn suffer_incident(&mut self) -> Result<(), String> {
         use Incident::{Congestion, Disconnect, GuestCrash, Loss, Pause, RelayCrash, VoterCrash};
         let all = [Loss, Congestion, Pause, Disconnect, GuestCrash, VoterCrash, RelayCrash];

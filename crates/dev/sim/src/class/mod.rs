@@ -1,4 +1,5 @@
-//! Random simulations of a class: guests join at once, rest, and suffer incidents. The rules:
+//! Random simulations of a cluster with many guests, as in a classroom: they join at once, rest,
+//! and suffer incidents. The rules:
 //!
 //! 1. Guests join side by side, and those without a vote do not greet each other.
 //! 2. After any loss or pause, each connected guest reaches the commit index with no new write.
@@ -67,18 +68,18 @@ impl Plan {
 #[must_use]
 pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     let plan = Plan::of(seed);
-    let mut class = Class::new(seed, plan);
-    class.cluster.trace.show(show.iter().copied());
+    let mut simulation = GuestSimulation::new(seed, plan);
+    simulation.cluster.trace.show(show.iter().copied());
     let result = catch_crash(|| {
-        class.play().map_err(|text| Failure::Liveness(format!("{text}, with {plan:?}")))
+        simulation.play().map_err(|text| Failure::Liveness(format!("{text}, with {plan:?}")))
     });
-    let Class { mut cluster, .. } = class;
+    let GuestSimulation { mut cluster, .. } = simulation;
     let stats = Stats { runs: 1, virtual_ms: cluster.now(), ..Stats::default() };
     Outcome { stats, hash: cluster.trace.hash(), result, trace: cluster.trace.take() }
 }
 
 /// A cluster with guests behind a relay.
-pub struct Class {
+pub struct GuestSimulation {
     /// The machines. The voters are named `1`, `2` and so on, and the guests `g0`, `g1`.
     pub cluster: Cluster,
     plan: Plan,
@@ -94,8 +95,8 @@ fn demand(holds: bool, text: impl FnOnce() -> String) -> Result<(), String> {
     if holds { Ok(()) } else { Err(text()) }
 }
 
-impl Class {
-    /// A class whose machines have not started.
+impl GuestSimulation {
+    /// A simulation whose machines have not started.
     #[must_use]
     pub fn new(seed: u64, plan: Plan) -> Self {
         let latency_ms = plan.latency_ms;
@@ -107,12 +108,14 @@ impl Class {
         }
         let random = Random::new(seed);
         let guests = Vec::new();
-        let mut class = Self { cluster, plan, random, voters, guests, last_id: 0, check_at: 0 };
-        class.add_guests(0..plan.guests);
-        class
+        let mut simulation =
+            Self { cluster, plan, random, voters, guests, last_id: 0, check_at: 0 };
+        simulation.add_guests(0..plan.guests);
+        simulation
     }
 
-    /// Makes the guests with these numbers the class. The former ones stay as they are.
+    /// Adds the guests with these numbers, and checks only them from now on. The former ones stay
+    /// as they are.
     pub fn add_guests(&mut self, numbers: std::ops::Range<u64>) {
         self.guests = numbers.map(|number| format!("g{number}")).collect();
         for name in &self.guests {
@@ -153,7 +156,7 @@ impl Class {
         for name in &self.voters {
             self.cluster.start(name)?;
         }
-        self.wait("no first leader", |class| class.cluster.has_leader())?;
+        self.wait("no first leader", |simulation| simulation.cluster.has_leader())?;
         let key = INVITATION_KEY.to_be_bytes().to_vec().into();
         let invitation = Invitation { key, uses: 99, votes: self.plan.may_vote, ..<_>::default() };
         self.call("1", MemberAddRequest { invitation: Some(invitation), ..<_>::default() }.into())
@@ -168,12 +171,12 @@ impl Class {
         for name in &self.guests {
             self.cluster.start(name)?;
         }
-        let has_joined = |class: &Self, name: &String| {
-            class.cluster.node(name).is_some_and(|node| node.counts().applied > 0)
-                && class.cluster.report(name).is_some_and(|it| it.guests.contains(name))
+        let has_joined = |simulation: &Self, name: &String| {
+            simulation.cluster.node(name).is_some_and(|node| node.counts().applied > 0)
+                && simulation.cluster.report(name).is_some_and(|it| it.guests.contains(name))
         };
-        self.wait("a guest has not joined", |class| {
-            class.guests.iter().all(|name| has_joined(class, name))
+        self.wait("a guest has not joined", |simulation| {
+            simulation.guests.iter().all(|name| has_joined(simulation, name))
         })?;
         Ok(self.cluster.now() - began)
     }
@@ -198,11 +201,11 @@ impl Class {
 
     /// Rule 2.
     fn check_caught_up(&mut self) -> Result<(), String> {
-        self.wait("a guest stays behind", |class| {
-            let applied = |name| class.cluster.node(name).map(|node| node.counts().applied);
-            let all = || class.voters.iter().chain(&class.guests);
-            class.cluster.has_leader()
-                && all().all(|name| applied(name) == applied(&class.voters[0]))
+        self.wait("a guest stays behind", |simulation| {
+            let applied = |name| simulation.cluster.node(name).map(|node| node.counts().applied);
+            let all = || simulation.voters.iter().chain(&simulation.guests);
+            simulation.cluster.has_leader()
+                && all().all(|name| applied(name) == applied(&simulation.voters[0]))
         })
     }
 
@@ -265,13 +268,15 @@ impl Class {
     fn call(&mut self, machine: &str, request: Request) -> Result<(), String> {
         self.cluster.replies.clear();
         self.send(machine, request);
-        let result = |class: &Self| {
-            class.cluster.replies.iter().find_map(|(_, message)| match message {
-                ServerMessage::Response(it) if it.id == class.last_id => Some(it.result.clone()),
+        let result = |simulation: &Self| {
+            simulation.cluster.replies.iter().find_map(|(_, message)| match message {
+                ServerMessage::Response(it) if it.id == simulation.last_id => {
+                    Some(it.result.clone())
+                }
                 _ => None,
             })
         };
-        self.wait("a request has no answer", |class| result(class).is_some())?;
+        self.wait("a request has no answer", |simulation| result(simulation).is_some())?;
         let error = result(self).and_then(Result::err);
         error.map_or(Ok(()), |error| Err(format!("a request at {machine} has failed: {error}")))
     }

@@ -69,7 +69,7 @@ impl Guest {
         self.enter(Contact::Offline, cluster);
     }
 
-    pub(super) fn note_write(&mut self, id: u64, now: u64) {
+    pub(super) fn record_write(&mut self, id: u64, now: u64) {
         self.pending.insert(id, now);
     }
 
@@ -93,7 +93,7 @@ impl Guest {
         }
     }
 
-    pub(super) fn note_snapshots(&mut self, cluster: &mut Cluster) {
+    pub(super) fn record_snapshots(&mut self, cluster: &mut Cluster) {
         let notices = cluster.node_mut(&self.name).map(|node| node.take_notices().into_iter());
         if notices.is_some_and(|mut all| all.any(|it| matches!(it, Notice::ReceivedSnapshot(_)))) {
             self.snapshot_at = Some(cluster.now());

@@ -219,7 +219,7 @@ impl Run {
             }
         };
         if let Some(guest) = self.guests.get_mut(name) {
-            guest.note_write(id, self.cluster.now());
+            guest.record_write(id, self.cluster.now());
         }
         self.request(name, request)
     }
@@ -262,7 +262,7 @@ impl Run {
     fn check_step(&mut self) -> Check {
         self.stats.steps += 1;
         self.invariants.check_cluster(&mut self.cluster, &self.history, None)?;
-        self.guests.values_mut().for_each(|guest| guest.note_snapshots(&mut self.cluster));
+        self.guests.values_mut().for_each(|guest| guest.record_snapshots(&mut self.cluster));
         for (client, message) in std::mem::take(&mut self.cluster.replies) {
             let ServerMessage::Response(answer) = message else { continue };
             if let Some(guest) = self.guests.get_mut(&client) {

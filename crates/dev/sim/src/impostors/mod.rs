@@ -97,7 +97,7 @@ impl HostileRelay {
         self.cluster.open_console(CONSOLE, CLUSTER.0);
         self.call(CONSOLE, put(b"from a console"))?;
         // The hub must know the keys before any member has changed or restarted.
-        self.note("1");
+        self.record_identity("1");
         let first = self.connect_impostor("1", &KeyPair::derive(0, b"first"));
         self.cluster.drop_console(CONSOLE);
         self.cluster.crash("1", Crash::Keep);
@@ -110,7 +110,7 @@ impl HostileRelay {
         self.cluster.hub.tampering.forgets_boots = self.random.in_1000(500);
         for _ in 0..ROUNDS {
             let victim = MEMBERS[self.random.between(0, 3) as usize];
-            self.note(victim);
+            self.record_identity(victim);
             let is_away = self.random.in_1000(500);
             if is_away {
                 self.cluster.crash(victim, Crash::Lose);
@@ -180,8 +180,8 @@ impl HostileRelay {
         self.cluster.start(name).map_err(Failure::Liveness)
     }
 
-    /// Notes the identity with which a running member has registered.
-    fn note(&mut self, name: &str) -> Option<KeyPair> {
+    /// Records the identity with which a running member has registered.
+    fn record_identity(&mut self, name: &str) -> Option<KeyPair> {
         let (identity, pair) = self.cluster.node(name)?.credentials();
         self.seen.push((identity, pair.as_ref().map(KeyPair::public)));
         pair
@@ -200,7 +200,8 @@ impl HostileRelay {
         self.cluster.set_membership(GUEST, guest);
         self.start(GUEST)?;
         self.call(GUEST, put(SECRET))?;
-        let (pair, id) = (self.note(GUEST), self.cluster.raft_id(GUEST).unwrap_or_default());
+        let (pair, id) =
+            (self.record_identity(GUEST), self.cluster.raft_id(GUEST).unwrap_or_default());
         self.cluster.crash(GUEST, Crash::Keep);
         self.call("1", MemberRemoveRequest { id }.into())?;
         self.run(500)?;

@@ -62,7 +62,7 @@ enum Command {
     /// Opens a raw stream.
     Open,
     /// Creates a watch on a raw stream.
-    Say {
+    Create {
         stream: u64,
         key: String,
         #[arg(key, optional)]
@@ -153,7 +153,7 @@ impl goldenscript::Runner for Runner {
                 let stream = self.client.open();
                 writeln!(text, "stream {}", stream.0)?;
             }
-            Command::Say { stream, key, fragment } => {
+            Command::Create { stream, key, fragment } => {
                 let (key, fragment) = (Bytes::from(key.clone()), *fragment);
                 let create = WatchCreateRequest { key, fragment, ..Default::default() };
                 self.client.send_on(StreamId(*stream), WatchRequest::Create(create).into());
