@@ -89,9 +89,9 @@ impl Tokens {
             || self.sole_author.as_ref().is_some_and(|(by, after)| by == auth && *after == current)
     }
 
-    /// Notes a change of users or roles, which has raised the auth revision from `before` to
+    /// Records a change of users or roles, which has raised the auth revision from `before` to
     /// `after`. `author` is `None` if the change ends its author's own login.
-    pub(crate) fn note_change(&mut self, author: Option<&AuthInfo>, before: u64, after: u64) {
+    pub(crate) fn record_change(&mut self, author: Option<&AuthInfo>, before: u64, after: u64) {
         let author = author.filter(|author| self.is_current(author, before));
         self.sole_author = author.map(|author| (author.clone(), after));
     }
@@ -157,12 +157,12 @@ mod tests {
             [4, 5, 6].map(|current| tokens.is_current(&root, current)),
             [false, true, false]
         );
-        tokens.note_change(Some(&root), 5, 6);
-        tokens.note_change(Some(&root), 6, 7);
+        tokens.record_change(Some(&root), 5, 6);
+        tokens.record_change(Some(&root), 6, 7);
         assert!(tokens.is_current(&root, 7) && !tokens.is_current(&root, 8));
         assert!(!tokens.is_current(&other, 7) && !tokens.is_current(&login("root", 4), 7));
-        tokens.note_change(Some(&other), 7, 8);
-        tokens.note_change(Some(&root), 8, 9);
+        tokens.record_change(Some(&other), 7, 8);
+        tokens.record_change(Some(&root), 8, 9);
         assert!(!tokens.is_current(&root, 9) && !tokens.is_current(&other, 9));
     }
 

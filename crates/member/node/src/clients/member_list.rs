@@ -28,7 +28,9 @@ pub(crate) fn member_list(local: &Local, state: &Replicated) -> MemberListRespon
             is_learner: member.learner && !state.rules(&local.identity).is_guest(member),
             is_guest: state.rules(&local.identity).is_guest(member),
             // A member that sleeps has no peers, and needs no key.
-            lacks_key: member.is_started() && member.key.is_none() && !local.policies.is_alone(),
+            lacks_key: member.is_started()
+                && member.key.is_none()
+                && !local.policies.is_standalone(),
         }
     });
     let open = state.members.invitations().iter();

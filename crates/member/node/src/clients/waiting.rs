@@ -98,7 +98,7 @@ impl Waiting {
 
     /// Records that a large message makes progress. It may hold this member's writes, so requests
     /// get more time. Their bytes limit that time, because a write may also be lost.
-    pub(crate) fn note_progress(&mut self, stalls_at: Time) {
+    pub(crate) fn record_progress(&mut self, stalls_at: Time) {
         let grace_ms = (self.proposals.bytes() / SLOWEST_BYTES_PER_MS) as u64;
         (self.grace_ms, self.stalls_at) = (self.grace_ms.max(grace_ms), stalls_at);
     }

@@ -103,7 +103,7 @@ impl Clock {
         self.ticked = self.ticked.max(self.now.minus(kept_ms));
     }
 
-    pub(crate) fn note_activity(&mut self) {
+    pub(crate) fn record_activity(&mut self) {
         self.active_at = self.now;
     }
 

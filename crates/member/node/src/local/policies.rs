@@ -4,11 +4,11 @@
 use crate::maintenance::schedule::Retention;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Company {
+pub(crate) enum Topology {
     /// The member has peers, or may get some.
     Cluster,
-    /// It is the only member for good.
-    Alone,
+    /// The member is the only one, and can never get peers.
+    Standalone,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(crate) enum LeaseClock {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Policies {
-    pub(crate) company: Company,
+    pub(crate) topology: Topology,
     pub(crate) lease_clock: LeaseClock,
     /// The history to keep, if the member has no operator. It then compacts, makes room and
     /// disarms alarms by itself.
@@ -30,14 +30,18 @@ pub(crate) struct Policies {
 
 impl Policies {
     pub(crate) const USUAL: Self =
-        Self { company: Company::Cluster, lease_clock: LeaseClock::Timers, retention: None };
+        Self { topology: Topology::Cluster, lease_clock: LeaseClock::Timers, retention: None };
 
     pub(crate) fn sleeping(retention: Retention) -> Self {
-        Self { company: Company::Alone, lease_clock: LeaseClock::Wall, retention: Some(retention) }
+        Self {
+            topology: Topology::Standalone,
+            lease_clock: LeaseClock::Wall,
+            retention: Some(retention),
+        }
     }
 
-    pub(crate) fn is_alone(&self) -> bool {
-        self.company == Company::Alone
+    pub(crate) fn is_standalone(&self) -> bool {
+        self.topology == Topology::Standalone
     }
 
     pub(crate) fn has_wall_leases(&self) -> bool {

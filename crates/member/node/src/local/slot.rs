@@ -10,7 +10,7 @@
 //!  slot 5  Stored       the current generation of the store, and the beginning of the log
 //!  slot 6               the directory's private key, 32 bytes
 //!  slot 7  Roster       the newest list of members and their keys that was known
-//!  slot 8  AlarmNote    only read: the cause of the member's alarm, as 0.5.0 has noted it
+//!  slot 8  AlarmSlot    only read: the cause of the member's alarm, as 0.5.0 has recorded it
 //! ```
 
 use bytes::Bytes;

@@ -212,7 +212,7 @@ impl Comparison {
         self.round.as_ref().is_some_and(|round| round.cursor.is_some())
     }
 
-    /// Notes that a member wants a checkpoint after the entry `applied`.
+    /// Records that a member wants a checkpoint after the entry `applied`.
     pub(crate) fn request(&mut self, applied: u64) {
         self.requested = self.requested.max(Some(applied));
     }

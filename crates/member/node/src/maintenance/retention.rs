@@ -57,7 +57,7 @@ impl Retained {
         listed.chain(watched.map(|hold| hold.expires_at)).max().unwrap_or(0)
     }
 
-    pub(crate) fn note_page(
+    pub(crate) fn record_page(
         &mut self,
         request: &RangeRequest,
         page: &RangeResponse,

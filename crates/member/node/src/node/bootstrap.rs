@@ -32,14 +32,14 @@ impl Node {
     }
 
     /// Records the cluster of a peer, or that it has none.
-    pub(super) fn note_cluster_of(&mut self, name: &str, cluster: Option<ClusterId>) {
+    pub(super) fn record_cluster_of(&mut self, name: &str, cluster: Option<ClusterId>) {
         if let Some(search) = self.search() {
             search.answered(name, cluster);
         }
     }
 
     /// Records whether the sender of a hello is an initial member with a restored directory.
-    pub(super) fn note_backup_of(&mut self, hello: &Hello) {
+    pub(super) fn record_backup_of(&mut self, hello: &Hello) {
         let is_initial = self.local.config.initial.contains(&hello.me.name);
         if let Some(search) = self.search().filter(|_| is_initial) {
             search.set_restored(&hello.me.name, hello.me.formed.is_none() && hello.backup != 0);

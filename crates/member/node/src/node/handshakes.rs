@@ -23,7 +23,7 @@ impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
     /// of the peer are closed, verified ones only after the handshake.
     pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
-        self.note_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
+        self.record_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
         let mut handshaker = self.handshaker();
         if handshaker.was_removed(&identity) && handshaker.may_notify_removed(link) {
             return self.handle_present(link, identity);
@@ -52,7 +52,7 @@ impl Node {
         let is_direct = self.local.peers.is_direct(link);
         // A relay may announce a member that has ended, so there only a list is an answer.
         if identity.formed.is_none() && self.handshaker().may_join_by(link) {
-            self.note_cluster_of(&identity.name, None);
+            self.record_cluster_of(&identity.name, None);
         }
         let is_new = self.local.identity.formed().is_none() && identity.formed.is_none();
         let has_found_cluster = self.search().is_some_and(|search| search.has_found_cluster());
@@ -85,7 +85,7 @@ impl Node {
             PeerBody::Formation(list) if self.handshaker().may_join_by(link) => {
                 let action = self.handshaker().handle_formation(&list);
                 if matches!(action, Some(Action::Refused(_))) {
-                    self.note_cluster_of(from, Some(list.cluster_id()));
+                    self.record_cluster_of(from, Some(list.cluster_id()));
                 }
                 self.run_actions(action);
             }
@@ -130,7 +130,7 @@ impl Node {
         };
         let was_verified = is_verified(self);
         if self.local.peers.is_direct(link) {
-            self.note_backup_of(hello);
+            self.record_backup_of(hello);
         }
         let peer = (from, hello.me.formed.map(|(_, id)| id));
         if let Some(record) = self.local.identity.show_boot(peer) {

@@ -29,7 +29,7 @@ pub enum InitialCheck {
 pub(super) fn compares_after_start(local: &Local) -> bool {
     local.identity.formed().is_some_and(|(cluster, me)| {
         let is_invited = cluster.invited_member(local.identity.incarnation()) == me;
-        !local.policies.is_alone() && (!is_invited || local.config.membership.is_permanent)
+        !local.policies.is_standalone() && (!is_invited || local.config.membership.is_permanent)
     })
 }
 

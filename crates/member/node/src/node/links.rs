@@ -128,7 +128,7 @@ impl Node {
         if let Frame::Peer { route, .. } | Frame::Sealed { route, .. } = &frame
             && matches!(route, Route::Members { .. })
         {
-            self.local.peers.note_relayed(link, self.local.now());
+            self.local.peers.record_relayed(link, self.local.now());
         }
         match frame {
             Frame::Attached(_) => {
@@ -228,7 +228,7 @@ impl Node {
                 let is_for_me = self.local.identity.is_receiver_of(route);
                 if is_for_me && self.local.peers.receive(link, (*from, *from_boot), *counter) {
                     if let Some(running) = self.stage.running() {
-                        running.note_progress(&mut self.local, *from, &body);
+                        running.record_progress(&mut self.local, *from, &body);
                     }
                     self.handle_member_body(link, *from, body);
                 }

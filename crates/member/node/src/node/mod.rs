@@ -52,7 +52,7 @@ use crate::local::rng::{Rng, mix_all};
 use crate::local::status::Reporter;
 use crate::maintenance::jobs::StoreScheduler;
 use crate::maintenance::space::disk::LogSpace;
-use crate::maintenance::space::{Space, note};
+use crate::maintenance::space::{Space, alarm_slot};
 use crate::peers::Peers;
 use crate::peers::identity::{Identity, raft_start, roster, stored};
 use crate::peers::noise::Noise;
@@ -140,7 +140,7 @@ impl Node {
     ) -> Result<Self, StartError> {
         check_config(&mut config)?;
         // Only peers ask for earlier boots, and each boot writes the whole list.
-        let boots_kept = if policies.is_alone() { 1 } else { BOOTS_KEPT };
+        let boots_kept = if policies.is_standalone() { 1 } else { BOOTS_KEPT };
         let applied_state =
             base.as_ref().map(|base| AppliedState::of(base.summary())).transpose()?;
         let applied_state = applied_state.unwrap_or_default();
@@ -153,7 +153,7 @@ impl Node {
             Identity::open(&config, &recovered.slots, boots_kept, backup)?;
         config.token = identity.token().to_owned();
         if let Some((_, me)) = identity.formed()
-            && note::is_for_disk(&recovered.slots, identity.boot().counter)?
+            && alarm_slot::is_for_disk(&recovered.slots, identity.boot().counter)?
         {
             state.alarms.mark_for_disk(me);
         }
@@ -165,7 +165,7 @@ impl Node {
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let mut peers = Peers::new(others, key, Noise::new(config.entropy.clone(), rng.next()));
-        if !policies.is_alone() {
+        if !policies.is_standalone() {
             let (keys, record) = Keys::open(&config, &recovered.slots)?;
             peers.keys = Some(keys);
             records.extend(record);
@@ -243,7 +243,7 @@ impl Node {
 
         self.advance_time(now);
         if !matches!(input, Input::Tick) {
-            self.local.clock.note_activity();
+            self.local.clock.record_activity();
         }
         // Any input allows a new turn, except for these: a host may send them while it is still
         // carrying out the outputs of the last turn.
@@ -307,7 +307,7 @@ impl Node {
             .or_else(|| self.local.outbox.pop().map(sidecar::redirect));
         self.must_yield &= next.is_some();
         if let Some(Output::Send { link, .. }) = next {
-            self.local.peers.note_sent(link);
+            self.local.peers.record_sent(link);
         }
         next.map(|output| self.encrypt_for_relay(output))
     }

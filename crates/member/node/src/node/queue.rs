@@ -68,7 +68,7 @@ impl Node {
         self.queued.len() < count
     }
 
-    /// Whether a message has to wait no longer. Notes the leases that it waits for.
+    /// Whether a message has to wait no longer. Records the leases that it waits for.
     fn may_serve(&self, queued: &mut Queued) -> bool {
         match self.local.policies.has_wall_leases() {
             true => self.has_caught_up(&queued.message, queued.arrived_ms, &mut queued.awaited),

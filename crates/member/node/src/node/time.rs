@@ -93,7 +93,7 @@ impl Node {
         }
         if let Some(running) = self.stage.running() {
             // A sleeping member has no peer that could have replaced it.
-            if is_suspension && !self.local.policies.is_alone() {
+            if is_suspension && !self.local.policies.is_standalone() {
                 let ticks = usize::try_from(gap / tick).unwrap_or(usize::MAX);
                 running.handle_suspension(ticks, is_syncing);
             }

@@ -30,8 +30,8 @@ pub(crate) struct Boots {
     /// says which of them such a peer has seen.
     #[prost(message, optional, boxed, tag = "3")]
     pub(crate) untracked: Option<Box<Self>>,
-    /// Whether the last boot has noted which peers saw it. Releases before 0.5.0 do not, and drop
-    /// this field.
+    /// Whether the last boot has recorded which peers saw it. Releases before 0.5.0 do not, and
+    /// drop this field.
     #[prost(bool, tag = "4")]
     pub(crate) is_tracked: bool,
 }

@@ -39,7 +39,7 @@ struct Incoming {
     id: u64,
     joined: Vec<u8>,
     missing: u64,
-    heard_at: Time,
+    received_at: Time,
 }
 
 impl Fragments {
@@ -96,7 +96,7 @@ impl Fragments {
             joined.extend_from_slice(bytes);
         }
         let body = (is_next && missing == 0).then(|| std::mem::take(&mut joined));
-        self.incoming = Some(Incoming { id, joined, missing, heard_at: now });
+        self.incoming = Some(Incoming { id, joined, missing, received_at: now });
         Ok(body)
     }
 
@@ -107,7 +107,7 @@ impl Fragments {
     /// The receipt for this tick, if fragments are arriving. It is repeated, because a relay
     /// disconnects a member that is silent. A body that has stalled is dropped.
     pub(super) fn receipt(&mut self, now: Time) -> Option<PeerBody<'static>> {
-        self.incoming.take_if(|incoming| now.since(incoming.heard_at) > LINK_IDLE_MS);
+        self.incoming.take_if(|incoming| now.since(incoming.received_at) > LINK_IDLE_MS);
         self.incoming
             .as_ref()
             .map(|&Incoming { id, missing, .. }| PeerBody::Receipt { id, missing })

@@ -261,7 +261,7 @@ impl Identity {
         })
     }
 
-    /// Notes that a peer is about to see this boot. Returns the record, if that is news. It must
+    /// Records that a peer is about to see this boot. Returns the record, if that is news. It must
     /// be durable before the peer gets an answer.
     pub(crate) fn show_boot(&mut self, (peer, member): (&str, Option<RaftId>)) -> Option<Record> {
         let (current, witnessed) = (self.boot(), self.known_boot(peer, member).witnessed);
@@ -418,8 +418,8 @@ impl KnownBoots {
         Some(self.record())
     }
 
-    /// Forgets which boots the peers have seen, after a run of a release that has not noted that.
-    /// Returns the record, if that is news.
+    /// Forgets which boots the peers have seen, after a run of a release that has not recorded
+    /// that. Returns the record, if that is news.
     fn forget_witnessed(&mut self) -> Option<Record> {
         self.peers.iter().any(|peer| !peer.witnessed.is_empty()).then(|| {
             self.peers.iter_mut().for_each(|peer| peer.witnessed.clear());

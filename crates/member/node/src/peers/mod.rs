@@ -79,9 +79,9 @@ pub(crate) struct ActivePeer {
     /// The time of the first tick at which the peer was connected.
     pub(crate) up_since: Option<Time>,
     /// The time of the last turn before which a frame of the peer arrived.
-    heard_at: Time,
+    received_at: Time,
     /// Whether a frame has arrived since the last turn.
-    is_heard: bool,
+    has_received: bool,
 }
 
 /// The counters of the frames exchanged with one boot of a peer. They outlive links: a counter is
@@ -312,8 +312,8 @@ impl Peers {
         links
     }
 
-    /// Records the time since which each peer is connected, and at which it was last heard. Returns
-    /// the peers that have connected since the last call.
+    /// Records the time since which each peer is connected, and at which its last frame arrived.
+    /// Returns the peers that have connected since the last call.
     pub(crate) fn record_connected(&mut self, now: Time, leads: bool) -> Vec<RaftId> {
         if !leads {
             self.followed_at = now;
@@ -325,8 +325,8 @@ impl Peers {
                 active.up_since = Some(now);
                 connected.extend(peer.raft);
             }
-            if std::mem::take(&mut active.is_heard) {
-                active.heard_at = now;
+            if std::mem::take(&mut active.has_received) {
+                active.received_at = now;
             }
         }
         connected
@@ -338,9 +338,9 @@ impl Peers {
 
     /// For a connected peer: the time of its last frame, and the time since which it owes this
     /// leader one. A link may outlive the process at its other end.
-    pub(crate) fn heard(&self, id: RaftId) -> Option<(Time, Time)> {
+    pub(crate) fn last_contact(&self, id: RaftId) -> Option<(Time, Time)> {
         let active = self.active(id)?;
-        Some((active.heard_at, active.heard_at.max(active.up_since?).max(self.followed_at)))
+        Some((active.received_at, active.received_at.max(active.up_since?).max(self.followed_at)))
     }
 
     pub(crate) fn get(&self, id: RaftId) -> Option<&Peer> {
@@ -614,8 +614,8 @@ impl Peers {
             level,
             fragments: Fragments::default(),
             up_since: None,
-            heard_at: Time::default(),
-            is_heard: false,
+            received_at: Time::default(),
+            has_received: false,
         });
         peer.counters.entry(peer_boot).or_default();
         while peer.counters.len() > MAX_BOOTS {
@@ -682,7 +682,7 @@ impl Peers {
             return false;
         };
         let Some(active) = peer.active.as_mut().filter(|p| p.boot == boot) else { return false };
-        (active.accepts_us, active.is_heard) = (true, true);
+        (active.accepts_us, active.has_received) = (true, true);
         let new = peer.counters.entry(boot).or_default().received.accept(counter);
         if new {
             peer.prefer_link(link);

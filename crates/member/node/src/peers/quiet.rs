@@ -12,13 +12,13 @@ const LAST_WORD_MS: u64 = RELAY_CHECK_MS / 3;
 
 impl Peers {
     /// Records that a relay has forwarded the frame of a member.
-    pub(crate) fn note_relayed(&mut self, link: LinkId, now: Time) {
+    pub(crate) fn record_relayed(&mut self, link: LinkId, now: Time) {
         if let Some(link) = self.links.get_mut(&link) {
             link.unanswered_since.get_or_insert(now);
         }
     }
 
-    pub(crate) fn note_sent(&mut self, link: LinkId) {
+    pub(crate) fn record_sent(&mut self, link: LinkId) {
         if let Some(link) = self.links.get_mut(&link) {
             link.unanswered_since = None;
         }

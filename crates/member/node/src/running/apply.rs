@@ -343,7 +343,7 @@ impl Applier<'_> {
         let after = self.state.users.revision();
         if after != before {
             let ends_login = logs_all_out || logged_out == Some(&author.user);
-            self.tokens.note_change((!ends_login).then_some(author), before, after);
+            self.tokens.record_change((!ends_login).then_some(author), before, after);
         }
         Some(result)
     }

@@ -31,7 +31,7 @@ const HASH_BUDGET_DIVISOR: usize = 8;
 
 /// A member waits for the other voters for this many election timeouts, and this many times as long
 /// as its own hash has taken, without its longest pause.
-const PATIENCE: u64 = 3;
+const TIMEOUT_FACTOR: u64 = 3;
 
 /// The parts that a comparison may touch.
 pub(super) struct Comparer<'a> {
@@ -150,7 +150,7 @@ impl Comparer<'_> {
             Err(error) => return self.local.halt(error.to_string()),
         }
         let wait = timing.election_ms + now.since(round.began_at).saturating_sub(round.pause_ms);
-        round.deadline = now + PATIENCE * wait;
+        round.deadline = now + TIMEOUT_FACTOR * wait;
         let (index, own) = (round.index, round.own);
         self.comparison.keep(index, own);
         self.send_fingerprint(true);

@@ -10,7 +10,7 @@ use super::space::{Disk, no_space_alarm};
 use crate::consensus::command::Command;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::notice::Notice;
-use crate::maintenance::space::disarming::Relief;
+use crate::maintenance::space::disarming::Headroom;
 
 impl Disk<'_> {
     /// Disarms this member's alarm for its disk, once the disk has had room for a while. A
@@ -18,32 +18,32 @@ impl Disk<'_> {
     pub(super) fn disarm_own(&mut self, is_catching_up: bool) {
         let (me, now) = (self.raft.id(), self.local.now());
         // The pause also gives the leader time to tell a member that returns what it has missed.
-        let is_relieved = self.state.alarms.is_for_disk(me)
+        let has_space = self.state.alarms.is_for_disk(me)
             && self.local.policies.has_operator()
             && self.raft.leader() != 0
             && !self.space.disk.is_low();
-        self.space.disarming.set_relieved(is_relieved, now);
+        self.space.disarming.set_has_space(has_space, now);
         // Entries that are still to be applied may give the alarm another cause.
-        if !is_relieved || is_catching_up || self.state.applied < self.raft.commit() {
+        if !has_space || is_catching_up || self.state.applied < self.raft.commit() {
             return;
         }
-        let relief = self.relief();
-        if self.space.disarming.attempt(relief, self.state.store.compact_revision(), now) {
+        let headroom = self.headroom();
+        if self.space.disarming.attempt(headroom, self.state.store.compact_revision(), now) {
             self.propose_no_space(me, AlarmAction::Deactivate, false);
         }
     }
 
-    fn relief(&self) -> Relief {
+    fn headroom(&self) -> Headroom {
         let Self { local, state, raft, space, .. } = self;
-        let Some(free) = space.disk.free_bytes else { return Relief::Unknown };
+        let Some(free) = space.disk.free_bytes else { return Headroom::Unknown };
         let confined = state.store.base().filter(|base| base.room().is_some());
         let growth = confined.map_or(0, |base| base.growth());
         let is_ample = free >= growth + local.config.limits.reserve_bytes() / 2;
         let has_room =
             |id| local.peers.up_since(id).is_some() && !state.alarms.is_raised(no_space_alarm(id));
         match is_ample || space.peers.suffice_without(raft.id(), &state.members, has_room) {
-            true => Relief::Measured,
-            false => Relief::Scarce,
+            true => Headroom::Sufficient,
+            false => Headroom::Scarce,
         }
     }
 

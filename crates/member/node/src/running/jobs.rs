@@ -373,9 +373,9 @@ impl Jobs<'_> {
                 self.scheduler.next = Next::None;
                 self.snapshots.drop_incoming();
                 self.space.disk.refuse_snapshot(self.local.now());
-                self.space.disk.snapshot_room.fail(self.local.now());
+                self.space.disk.snapshot_space.fail(self.local.now());
                 self.local.notify(Notice::NoRoomForSnapshot(
-                    self.space.disk.snapshot_room.needed_bytes(),
+                    self.space.disk.snapshot_space.needed_bytes(),
                 ));
             }
         }

@@ -49,8 +49,8 @@ use crate::config::Config;
 use crate::consensus::admission::Admission;
 use crate::consensus::catch_up::CatchUp;
 use crate::consensus::committed::Committed;
+use crate::consensus::dedup::DedupTable;
 use crate::consensus::elections::Elections;
-use crate::consensus::ledger::Ledger;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::{RaftNode, RaftStart};
 use crate::local::Local;
@@ -87,7 +87,7 @@ pub(crate) struct Running {
     pub(crate) catch_up: CatchUp,
     pub(crate) claims: Claims,
     committed: Committed,
-    ledger: Ledger,
+    dedup: DedupTable,
     leases: Leases,
     /// Not replicated: each member derives the tokens from the logins that it applies.
     tokens: Tokens,
@@ -146,7 +146,7 @@ impl Running {
             watches: Watches::new(watchers, at),
             catch_up: CatchUp::default(),
             claims: Claims::default(),
-            ledger: Ledger::default(),
+            dedup: DedupTable::default(),
             leases: Leases::default(),
             tokens,
             scheduler,
@@ -263,7 +263,7 @@ impl Running {
             self.raft.tick();
             // The only member of a cluster commits its whole log at each start.
             let commit =
-                (!local.policies.is_alone()).then(|| self.raft.take_idle_commit()).flatten();
+                (!local.policies.is_standalone()).then(|| self.raft.take_idle_commit()).flatten();
             local.outbox.record_raft(commit.into_iter().collect());
         }
         let (now, timing) = (local.now(), local.config.timing);

@@ -143,13 +143,13 @@ impl Running {
         }
     }
 
-    /// Notes what a frame says about the progress of large messages.
-    pub(crate) fn note_progress(&mut self, local: &mut Local, from: RaftId, body: &PeerBody<'_>) {
+    /// Records what a frame says about the progress of large messages.
+    pub(crate) fn record_progress(&mut self, local: &mut Local, from: RaftId, body: &PeerBody<'_>) {
         match *body {
             _ if self.comparison.conflicts.contains_key(&from) => {}
             PeerBody::Fragment { bytes, .. } => {
-                self.raft.hear(from.0, false);
-                self.waiting.note_progress(local.request_deadline());
+                self.raft.record_peer_activity(from.0, false);
+                self.waiting.record_progress(local.request_deadline());
                 self.catch_up.receive(bytes.len());
             }
             PeerBody::Piece { rows: bytes, .. } | PeerBody::Slice { bytes, .. } => {
@@ -158,8 +158,8 @@ impl Running {
             PeerBody::Receipt { id, missing }
                 if local.peers.fragments(from).is_some_and(|it| it.handle_receipt(id, missing)) =>
             {
-                self.raft.hear(from.0, true);
-                self.waiting.note_progress(local.request_deadline());
+                self.raft.record_peer_activity(from.0, true);
+                self.waiting.record_progress(local.request_deadline());
             }
             _ => {}
         }

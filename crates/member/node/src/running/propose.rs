@@ -18,7 +18,7 @@ use crate::auth::AuthInfo;
 use crate::clients::waiting::Waiting;
 use crate::consensus::admission::{Admit, Forwarded};
 use crate::consensus::command::Command;
-use crate::consensus::ledger::{Fate, Ledger};
+use crate::consensus::dedup::{DedupTable, WriteStatus};
 use crate::consensus::proposals::Proposals;
 use crate::consensus::raft_node::RaftNode;
 use crate::consensus::request_id::RequestId;
@@ -39,7 +39,7 @@ pub(super) struct Proposer<'a> {
     pub(super) state: &'a Replicated,
     pub(super) raft: &'a mut RaftNode,
     pub(super) waiting: &'a mut Waiting,
-    pub(super) ledger: &'a mut Ledger,
+    pub(super) dedup: &'a mut DedupTable,
     pub(super) space: &'a mut Space,
     pub(super) comparison: &'a Comparison,
 }
@@ -187,7 +187,7 @@ impl Proposer<'_> {
         }
         if let Ok(Command { id, .. }) = Command::decode(&*command) {
             let RequestId { nonce, sequence, .. } = id;
-            self.ledger.refuse(id);
+            self.dedup.refuse(id);
             self.local.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
         }
         Some(0)
@@ -286,25 +286,26 @@ impl Proposer<'_> {
             return false;
         }
         self.raft.begin_admission_turn();
-        let mut account = None;
+        let mut writes = None;
         if let Some(oldest) = oldest {
             let boot = self.local.peers.boot_of(from);
-            account = boot.and_then(|it| self.ledger.open(term, from, it, &self.state.members));
-            let Some(account) = &mut account else { return true };
-            account.advance(oldest);
+            writes = boot.and_then(|it| self.dedup.open(term, from, it, &self.state.members));
+            let Some(writes) = &mut writes else { return true };
+            writes.advance(oldest);
         }
         for command in commands {
             let Ok(Command { id, request, .. }) = Command::decode(*command) else { continue };
             let RequestId { nonce, sequence, .. } = id;
-            let fate = account.as_ref().map_or(Fate::Missing, |account| account.fate(sequence));
-            if fate == Fate::Refused {
+            let status =
+                writes.as_ref().map_or(WriteStatus::Missing, |writes| writes.status(sequence));
+            if status == WriteStatus::Refused {
                 self.local.send_to(from, &PeerBody::NoSpace { term, sequence, nonce });
             }
             // Check against the highest configurable limits, because the peer's limits may be above
             // this member's.
             let is_valid =
                 request.is_change() && check::request(&request, &RequestLimits::MAX).is_ok();
-            if fate != Fate::Missing || !is_valid {
+            if status != WriteStatus::Missing || !is_valid {
                 continue;
             }
             let forwarded = Forwarded {
@@ -314,8 +315,8 @@ impl Proposer<'_> {
                 change_deadline: request.changes_members().then(|| self.local.request_deadline()),
             };
             let is_queued = self.raft.admission().queue(forwarded);
-            if is_queued && let Some(account) = &mut account {
-                account.take(sequence);
+            if is_queued && let Some(writes) = &mut writes {
+                writes.accept(sequence);
             }
         }
         true

@@ -127,7 +127,12 @@ impl Reader<'_> {
                     if !self.local.policies.has_operator() =>
                 {
                     let now = self.local.clock.wall();
-                    self.local.retained.note_page(cursor.request(), &page, &self.state.store, now);
+                    self.local.retained.record_page(
+                        cursor.request(),
+                        &page,
+                        &self.state.store,
+                        now,
+                    );
                     self.answer(caller, Ok(Response::Range(page)));
                 }
                 (PagedRead::Check(_, request), _) if is_leader_request(&request) => {

@@ -28,8 +28,9 @@ use crate::state::voting::{VoteChange, guest_to_demote};
 /// removed: etcd's `HealthInterval`.
 const HEALTH_INTERVAL_MS: u64 = 5000;
 
-/// A voter is certainly running if the leader has heard it within this many heartbeats.
-const HEARD_HEARTBEATS: u64 = 3;
+/// A voter is certainly running if the leader has received a frame from it within this many
+/// heartbeats.
+const CONTACT_HEARTBEATS: u64 = 3;
 
 /// The parts that the leader's decisions on members may touch.
 pub(crate) struct Reconfigurer<'a> {
@@ -121,16 +122,17 @@ impl Reconfigurer<'_> {
             VoteChange::Demote(id) => member.votes && member.id != id,
         });
         let (now, timing) = (self.local.now(), self.local.config.timing);
-        let heard = |member: &ClusterMember| match member.id == self.raft.id() {
+        let contact = |member: &ClusterMember| match member.id == self.raft.id() {
             true => Some((now, now)),
-            false => self.local.peers.heard(member.id),
+            false => self.local.peers.last_contact(member.id),
         };
-        let voters: Vec<Option<(Time, Time)>> = voters.map(heard).collect();
+        let voters: Vec<Option<(Time, Time)>> = voters.map(contact).collect();
         let is_majority = |runs: &dyn Fn(Time, Time) -> bool| {
-            let running = voters.iter().flatten().filter(|(heard, owed)| runs(*heard, *owed));
+            let running = voters.iter().flatten().filter(|(contact, owed)| runs(*contact, *owed));
             running.count() > voters.len() / 2
         };
-        if is_majority(&|heard, _| now.since(heard) <= HEARD_HEARTBEATS * timing.heartbeat_ms) {
+        if is_majority(&|contact, _| now.since(contact) <= CONTACT_HEARTBEATS * timing.heartbeat_ms)
+        {
             return Some(true);
         }
         (!is_majority(&|_, owed| now.since(owed) <= timing.election_ms)).then_some(false)

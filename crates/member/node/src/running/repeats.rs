@@ -1,5 +1,6 @@
 //! A guest sends a write again that was lost on its way to the leader, or whose refusal was lost.
-//! The leader's [ledger](crate::consensus::ledger) drops the copies of writes that it has.
+//! The leader's [deduplication table](crate::consensus::dedup) drops the copies of writes that it
+//! has.
 //!
 //! ```text
 //!  guest                                 leader
@@ -19,7 +20,7 @@ use api::identity::RaftId;
 use super::Running;
 use super::leader::reachable_leader;
 use super::propose::Proposer;
-use crate::consensus::ledger::Fate;
+use crate::consensus::dedup::WriteStatus;
 use crate::local::Local;
 use crate::local::clock::Time;
 use crate::state::replicated::Replicated;
@@ -71,8 +72,8 @@ impl Proposer<'_> {
             return;
         }
         let boot = self.local.peers.boot_of(from);
-        let account = boot.and_then(|it| self.ledger.open(term, from, it, &self.state.members));
-        if account.is_some_and(|account| account.fate(sequence) != Fate::Taken) {
+        let writes = boot.and_then(|it| self.dedup.open(term, from, it, &self.state.members));
+        if writes.is_some_and(|writes| writes.status(sequence) != WriteStatus::Accepted) {
             self.local.send_to(from, &PeerBody::ForwardLost { term, asked_ms });
         }
     }

@@ -78,7 +78,7 @@ impl Transfers<'_> {
     /// offered the compacted store as a snapshot, and still get appends in case that does not fit.
     fn stranded_followers(&mut self) -> Vec<u64> {
         let Replicated { store, applied, .. } = self.state;
-        let compacted_at = self.snapshots.note_compaction(store.compact_revision(), *applied);
+        let compacted_at = self.snapshots.record_compaction(store.compact_revision(), *applied);
         let is_purged = self.state.is_purged(store.compact_revision());
         let full = self.space.peers.full().filter(|_| self.raft.is_leader() && is_purged);
         full.map(|peer| peer.0)
@@ -189,9 +189,9 @@ impl Transfers<'_> {
             return Ok(());
         }
         let (applied, now) = (self.state.applied, self.local.now());
-        let DiskCondition { snapshot_room: room, free_bytes, .. } = &mut self.space.disk;
-        if !self.snapshots.is_receiving() && !room.admits(size, *free_bytes, now) {
-            self.local.notify(Notice::NoRoomForSnapshot(room.needed_bytes()));
+        let DiskCondition { snapshot_space: check, free_bytes, .. } = &mut self.space.disk;
+        if !self.snapshots.is_receiving() && !check.admits(size, *free_bytes, now) {
+            self.local.notify(Notice::NoRoomForSnapshot(check.needed_bytes()));
             self.space.disk.refuse_snapshot(now);
             return Ok(());
         }

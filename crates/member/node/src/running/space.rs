@@ -103,7 +103,7 @@ impl Disk<'_> {
         let Self { local, state, raft, space, .. } = self;
         let is_up = |id| local.peers.up_since(id).is_some();
         match () {
-            () if !space.disk.is_low() => Situation::Room,
+            () if !space.disk.is_low() => Situation::HasSpace,
             () if space.peers.suffice_without(raft.id(), &state.members, is_up) => {
                 Situation::LeftBehind
             }

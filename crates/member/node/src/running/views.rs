@@ -60,8 +60,8 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Proposer<'a> {
-        let Self { raft, waiting, ledger, space, comparison, .. } = self;
-        Proposer { local, state, raft, waiting, ledger, space, comparison }
+        let Self { raft, waiting, dedup, space, comparison, .. } = self;
+        Proposer { local, state, raft, waiting, dedup, space, comparison }
     }
 
     pub(super) fn leader_calls<'a>(&'a mut self, local: &'a mut Local) -> LeaderCalls<'a> {

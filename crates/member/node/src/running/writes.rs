@@ -206,7 +206,7 @@ impl Writer<'_> {
     fn check_sleeping(&self, request: &Request) -> Result<()> {
         let leases = self.state.store.lease_count();
         let refusal = match request {
-            _ if request.changes_members() && self.local.policies.is_alone() => {
+            _ if request.changes_members() && self.local.policies.is_standalone() => {
                 "is a cluster of one member".into()
             }
             _ if !self.local.policies.has_wall_leases() => return Ok(()),

@@ -32,7 +32,7 @@ impl RaftNode {
         }
     }
 
-    pub(super) fn note_confirmation(&mut self, message: &Message) {
+    pub(super) fn record_confirmation(&mut self, message: &Message) {
         use MessageType::{MsgAppendResponse, MsgHeartbeatResponse};
         let is_response = matches!(message.msg_type(), MsgAppendResponse | MsgHeartbeatResponse);
         if is_response && self.leads_learner(message.from) {

@@ -265,7 +265,7 @@ impl RaftNode {
 
     /// Records that a large message to or from a peer makes progress. That stands in for the
     /// heartbeats or responses behind it. No read depends on this: reads use no lease.
-    pub(crate) fn hear(&mut self, peer: u64, is_receipt: bool) {
+    pub(crate) fn record_peer_activity(&mut self, peer: u64, is_receipt: bool) {
         if self.leader() == peer && !is_receipt {
             self.raw.raft.election_elapsed = 0;
         } else if self.is_leader()
@@ -413,7 +413,7 @@ impl RaftNode {
         {
             self.transfer_term = Some(message.term);
         }
-        self.note_confirmation(&message);
+        self.record_confirmation(&message);
         self.step_within_limits(message);
         self.reseed_timeout();
         self.step_early_reads();

@@ -31,8 +31,8 @@
 //! A restored store may have a row, or a list of leases or users, that no frame can hold. So a
 //! large piece is sent in *slices*.
 
-mod room;
 mod slices;
+mod space_check;
 
 use std::collections::VecDeque;
 
@@ -46,9 +46,9 @@ use mvcc::job::{Job, Source};
 use prost::Message as _;
 use raft::eraftpb::Message;
 
-pub(crate) use self::room::{Room, Size};
 pub(crate) use self::slices::Slice;
 use self::slices::{Joined, Sliced};
+pub(crate) use self::space_check::{Size, SpaceCheck};
 use crate::local::clock::Time;
 use crate::maintenance::jobs::{JobKind, Next};
 use crate::state::applied_state::AppliedState;
@@ -247,7 +247,7 @@ impl Snapshots {
     }
 
     /// Follows the store's compact revision. Returns an index by which it was reached, or 0.
-    pub(crate) fn note_compaction(&mut self, revision: i64, applied: u64) -> u64 {
+    pub(crate) fn record_compaction(&mut self, revision: i64, applied: u64) -> u64 {
         if revision > self.compaction.0 {
             self.compaction = (revision, applied);
         }

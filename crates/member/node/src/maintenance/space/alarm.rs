@@ -23,7 +23,7 @@ pub(crate) enum Cause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Situation {
     /// The disk has room.
-    Room,
+    HasSpace,
     /// It is low, and a connected majority has room.
     LeftBehind,
     /// It is low, and a majority has room only with voters that are down. They count as having
@@ -78,7 +78,7 @@ impl Alarm {
             Self::Settled => Cause::Disk,
         };
         *self = match (cause, facts.situation) {
-            (Cause::Disk, Situation::Room) => Self::Settled,
+            (Cause::Disk, Situation::HasSpace) => Self::Settled,
             _ if facts.has_leader => Self::Proposed(cause, now),
             _ => Self::Wanted(cause),
         };

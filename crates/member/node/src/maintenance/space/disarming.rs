@@ -16,11 +16,11 @@ const GROWING_PAUSES_MS: [u64; 4] = [PAUSE_MS, 16_000, 64_000, 256_000];
 /// An alarm that has stayed away so long does not count as having returned.
 const RECOVERED_MS: u64 = 60_000;
 
-/// The evidence that the cluster has room.
+/// What is known about the free space of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Relief {
+pub(crate) enum Headroom {
     /// This disk has ample free space, or a majority of other voters has room and no alarm.
-    Measured,
+    Sufficient,
     /// This disk takes writes, but has little free space.
     Scarce,
     /// Only an attempt can tell: the host cannot measure.
@@ -30,7 +30,7 @@ pub(crate) enum Relief {
 #[derive(Debug, Default)]
 pub(crate) struct Disarming {
     /// The time since which this member's disk has had room.
-    relieved_at: Option<Time>,
+    has_space_since: Option<Time>,
     attempts: usize,
     attempted_at: Time,
     /// The compacted revision when the alarm was last raised or disarmed; `None` after a start.
@@ -49,19 +49,19 @@ impl Disarming {
     }
 
     /// Records whether the alarm is raised for the disk although the disk has room.
-    pub(crate) fn set_relieved(&mut self, is_relieved: bool, now: Time) {
-        self.relieved_at = is_relieved.then(|| self.relieved_at.unwrap_or(now));
+    pub(crate) fn set_has_space(&mut self, has_space: bool, now: Time) {
+        self.has_space_since = has_space.then(|| self.has_space_since.unwrap_or(now));
     }
 
     /// Returns whether to disarm the alarm now, and counts that attempt.
-    pub(crate) fn attempt(&mut self, relief: Relief, compact_revision: i64, now: Time) -> bool {
-        let pause_ms = match relief {
+    pub(crate) fn attempt(&mut self, headroom: Headroom, compact_revision: i64, now: Time) -> bool {
+        let pause_ms = match headroom {
             _ if self.compact_revision != Some(compact_revision) => PAUSE_MS,
-            Relief::Measured => PAUSE_MS,
-            Relief::Scarce => SCARCE_PAUSE_MS,
-            Relief::Unknown => GROWING_PAUSES_MS[self.attempts.min(GROWING_PAUSES_MS.len() - 1)],
+            Headroom::Sufficient => PAUSE_MS,
+            Headroom::Scarce => SCARCE_PAUSE_MS,
+            Headroom::Unknown => GROWING_PAUSES_MS[self.attempts.min(GROWING_PAUSES_MS.len() - 1)],
         };
-        let is_due = self.relieved_at.take_if(|since| *since + pause_ms <= now).is_some();
+        let is_due = self.has_space_since.take_if(|since| *since + pause_ms <= now).is_some();
         if is_due {
             self.attempts += 1;
             self.attempted_at = now;
@@ -86,14 +86,14 @@ mod tests {
     use super::*;
 
     /// The seconds for which each of five alarms in a row outlasts the full disk.
-    fn pauses(relief: Relief, compactions: i64) -> [u64; 5] {
+    fn pauses(headroom: Headroom, compactions: i64) -> [u64; 5] {
         let mut disarming = Disarming::default();
         let mut now = Time::at(0);
         [(); 5].map(|()| {
             let began = now;
             disarming.record_alarm(0, now);
-            disarming.set_relieved(true, now);
-            while !disarming.attempt(relief, compactions, now) {
+            disarming.set_has_space(true, now);
+            while !disarming.attempt(headroom, compactions, now) {
                 now = now + 1000;
             }
             now.since(began) / 1000
@@ -102,10 +102,10 @@ mod tests {
 
     #[test]
     fn the_pause_grows_only_without_a_measurement_or_a_compaction() {
-        assert_eq!(pauses(Relief::Measured, 0), [2; 5]);
-        assert_eq!(pauses(Relief::Scarce, 0), [60; 5]);
-        assert_eq!(pauses(Relief::Unknown, 0), [2, 16, 64, 256, 256]);
-        assert_eq!(pauses(Relief::Scarce, 1), [2; 5]);
-        assert_eq!(pauses(Relief::Unknown, 1), [2; 5]);
+        assert_eq!(pauses(Headroom::Sufficient, 0), [2; 5]);
+        assert_eq!(pauses(Headroom::Scarce, 0), [60; 5]);
+        assert_eq!(pauses(Headroom::Unknown, 0), [2, 16, 64, 256, 256]);
+        assert_eq!(pauses(Headroom::Scarce, 1), [2; 5]);
+        assert_eq!(pauses(Headroom::Unknown, 1), [2; 5]);
     }
 }

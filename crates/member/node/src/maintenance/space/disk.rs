@@ -10,7 +10,7 @@
 //! ```
 
 use crate::local::clock::Time;
-use crate::maintenance::snapshots::Room;
+use crate::maintenance::snapshots::SpaceCheck;
 
 /// How long a disk counts as full after it had no space for a snapshot.
 const SNAPSHOT_FULL_MS: u64 = 3000;
@@ -53,7 +53,7 @@ pub(crate) struct DiskCondition {
     pub(crate) free_bytes: Option<u64>,
     /// After a snapshot has found no space: the time until which the disk counts as full.
     snapshot_full_until: Option<Time>,
-    pub(crate) snapshot_room: Room,
+    pub(crate) snapshot_space: SpaceCheck,
 }
 
 impl DiskCondition {
@@ -97,7 +97,7 @@ impl DiskCondition {
 
     /// The disk space that a snapshot needs, while this member lacks it.
     pub(crate) fn snapshot_needs(&self) -> Option<u64> {
-        self.snapshot_full_until.map(|_| self.snapshot_room.needed_bytes())
+        self.snapshot_full_until.map(|_| self.snapshot_space.needed_bytes())
     }
 
     pub(crate) fn set_room(&mut self, room: Option<u64>) {
@@ -134,7 +134,7 @@ impl DiskCondition {
     pub(crate) fn install_snapshot(&mut self) {
         self.store = StoreFile::Writable;
         self.snapshot_full_until = None;
-        self.snapshot_room = Room::default();
+        self.snapshot_space = SpaceCheck::default();
     }
 
     pub(crate) fn expire(&mut self, now: Time) {

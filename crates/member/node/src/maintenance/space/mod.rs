@@ -6,9 +6,9 @@
 //! decides when this member raises its alarm, and [`disarming`] when it disarms it.
 
 pub(crate) mod alarm;
+pub(crate) mod alarm_slot;
 pub(crate) mod disarming;
 pub(crate) mod disk;
-pub(crate) mod note;
 pub(crate) mod peers;
 
 use api::identity::RaftId;

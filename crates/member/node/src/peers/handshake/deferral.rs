@@ -17,7 +17,7 @@ use crate::peers::{Opening, Path};
 
 /// The time without a leader after which a guest suspects one among the other guests: its list of
 /// members may be old. A leader greets the newcomers in its queue more often than that.
-const PATIENCE_MS: u64 = 3000;
+const LEADER_TIMEOUT_MS: u64 = 3000;
 
 /// It then greets one of them in each such interval.
 const GREETING_INTERVAL_MS: u64 = 1000;
@@ -55,7 +55,7 @@ impl Handshaker<'_> {
                 }
             }
         }
-        let at = self.peers.next_greeting_at.unwrap_or(self.now + PATIENCE_MS);
+        let at = self.peers.next_greeting_at.unwrap_or(self.now + LEADER_TIMEOUT_MS);
         let is_due = at <= self.now;
         due.extend(suspect.filter(|_| is_due));
         let next_at = suspect.map(|_| if is_due { self.now + GREETING_INTERVAL_MS } else { at });

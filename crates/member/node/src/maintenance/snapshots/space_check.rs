@@ -25,8 +25,9 @@ pub(crate) struct Size {
     pub(crate) file: u64,
 }
 
+/// The last offer of a snapshot, and the back-off after attempts that found no space.
 #[derive(Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct SpaceCheck {
     offered: Size,
     /// At the last attempt: the bytes of the rows, and the free bytes if the host measures them.
     attempt: (u64, Option<u64>),
@@ -34,7 +35,7 @@ pub(crate) struct Room {
     retry_at: Time,
 }
 
-impl Room {
+impl SpaceCheck {
     /// Whether to request an offered snapshot.
     pub(crate) fn admits(&mut self, size: Size, free: Option<u64>, now: Time) -> bool {
         self.offered = size;
@@ -71,19 +72,19 @@ mod tests {
     #[test]
     fn a_follower_pauses_for_longer_until_it_has_more_room() {
         let size = |rows| Size { rows, file: rows };
-        let mut room = Room::default();
-        assert!(!room.admits(size(801), Some(800), Time::at(0)));
+        let mut check = SpaceCheck::default();
+        assert!(!check.admits(size(801), Some(800), Time::at(0)));
         let mut attempts = Vec::new();
         for second in 0..40 {
-            if room.admits(size(800), Some(800), Time::at(second * 1000)) {
-                room.fail(Time::at(second * 1000));
+            if check.admits(size(800), Some(800), Time::at(second * 1000)) {
+                check.fail(Time::at(second * 1000));
                 attempts.push(second);
             }
         }
-        assert_eq!((attempts, room.needed_bytes()), (vec![0, 1, 3, 7, 15, 31], 1000));
+        assert_eq!((attempts, check.needed_bytes()), (vec![0, 1, 3, 7, 15, 31], 1000));
         let offers = [(700, 900), (699, 800), (699, 1000)];
         let admits =
-            offers.map(|(rows, free)| room.admits(size(rows), Some(free), Time::at(40_000)));
+            offers.map(|(rows, free)| check.admits(size(rows), Some(free), Time::at(40_000)));
         assert_eq!(admits, [false, true, true]);
     }
 }
