@@ -1,5 +1,6 @@
 //! The commands in log entries.
 
+use api::maintenance::AlarmAction;
 use api::member_keys::MemberKey;
 use api::session::Request;
 use prost::Message;
@@ -31,10 +32,11 @@ pub(crate) struct Command {
     /// The wall time of the proposal, if the member sleeps: see [`crate::maintenance::schedule`].
     #[prost(uint64, optional, tag = "7")]
     pub(crate) wall_ms: Option<u64>,
-    /// Whether the schedule has made this request, the quota's reserve has taken it, or it raises
-    /// an alarm for a full disk. Alarms and permissions are not checked when it is applied.
+    /// Whether alarms and permissions are not checked when the request is applied. A member sets
+    /// this for the requests of its schedule, for writes into the quota's reserve, and for the
+    /// alarm of a full disk.
     #[prost(bool, tag = "8")]
-    pub(crate) is_scheduled: bool,
+    pub(crate) is_privileged: bool,
     /// The keys of members that had none; set instead of a request.
     #[prost(message, repeated, tag = "11")]
     pub(crate) enrolled: Vec<MemberKey>,
@@ -42,4 +44,18 @@ pub(crate) struct Command {
     /// reads it, before it appends the command.
     #[prost(uint64, optional, tag = "12")]
     pub(crate) decided_at: Option<u64>,
+}
+
+impl Command {
+    /// Whether the schedule revokes a lease because its deadline has passed.
+    pub(crate) fn is_lease_expiry(&self) -> bool {
+        self.is_privileged && matches!(self.request, Request::LeaseRevoke(_))
+    }
+
+    /// Whether a member raises its alarm because its disk is full. Such an alarm is disarmed
+    /// without an operator.
+    pub(crate) fn is_disk_alarm(&self) -> bool {
+        let Request::Alarm(alarm) = &self.request else { return false };
+        self.is_privileged && alarm.action() == AlarmAction::Activate
+    }
 }

@@ -90,9 +90,11 @@ pub(crate) struct Proposals {
     pub(crate) peers_turn: bool,
     /// Whether the last leader that was in reach drops the copies of writes.
     pub(crate) may_repeat: bool,
-    /// The earliest time of the next question for a write. Set from the first write on that this
-    /// member may repeat.
-    ask_at: Option<Time>,
+    /// Whether this boot has had a write that it may repeat. From then on the leader has to
+    /// deduplicate its writes, so each `Forward` names the [oldest](Self::oldest) one.
+    needs_dedup: bool,
+    /// The earliest time at which the leader is asked again whether it has a write.
+    next_question_at: Time,
 }
 
 impl Proposals {
@@ -115,17 +117,17 @@ impl Proposals {
         self.add_as(me, caller, write, false, deadline)
     }
 
-    /// Like [`Self::add`], with a choice of [`Command::is_scheduled`].
+    /// Like [`Self::add`], with a choice of [`Command::is_privileged`].
     pub(crate) fn add_as(
         &mut self,
         me: (RaftId, u64),
         caller: Caller,
         (request, auth, wall_ms): (Request, AuthInfo, Option<u64>),
-        is_scheduled: bool,
+        is_privileged: bool,
         deadline: Time,
     ) -> Result<(), Error> {
         let auth = (auth != AuthInfo::default()).then_some(auth);
-        let command = Command { request, auth, wall_ms, is_scheduled, ..Command::default() };
+        let command = Command { request, auth, wall_ms, is_privileged, ..Command::default() };
         self.add_command(me, caller, command, deadline)
     }
 
@@ -176,13 +178,13 @@ impl Proposals {
     pub(crate) fn repeat_last_until(&mut self, until: Time) {
         if let Some(write) = self.waiting.get_mut(&self.last_sequence) {
             write.repeats_until = (!write.changes_members).then_some(until);
-            self.ask_at.get_or_insert_default();
+            self.needs_dedup = true;
         }
     }
 
     /// The number of the oldest unanswered write, if this member repeats writes.
     pub(crate) fn oldest(&self) -> Option<u64> {
-        self.ask_at.and(self.waiting.keys().next().copied())
+        self.waiting.keys().next().copied().filter(|_| self.needs_dedup)
     }
 
     /// Moves the deadlines of the writes that may be repeated. Without a leader in reach, an unsent
@@ -200,10 +202,12 @@ impl Proposals {
     /// The write for which to ask the leader of `term` now: the oldest that may be repeated, once
     /// `pause_ms` have passed since it was sent, and since the last question.
     pub(crate) fn next_question(&mut self, term: u64, now: Time, pause_ms: u64) -> Option<u64> {
-        self.ask_at.filter(|at| *at <= now)?;
+        if !self.needs_dedup || now < self.next_question_at {
+            return None;
+        }
         let (&sequence, write) = self.waiting.iter().find(|(_, it)| it.is_repeatable_in(term))?;
         (write.sent_at + pause_ms <= now).then(|| {
-            self.ask_at = Some(now + pause_ms);
+            self.next_question_at = now + pause_ms;
             sequence
         })
     }

@@ -12,7 +12,6 @@
 use api::auth::{AuthenticateRequest, AuthenticateResponse, User};
 use api::follow::{FollowRequest, FollowResponse};
 use api::kv::{CompactionResponse, ResponseHeader};
-use api::maintenance::AlarmAction;
 use api::session::{Request, Response};
 use api::{Error, Result};
 use mvcc::base::SharedBase;
@@ -207,6 +206,8 @@ impl Applier<'_> {
     }
 
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
+        let is_expiry = command.is_lease_expiry();
+        let is_disk_alarm = command.is_disk_alarm();
         let Command {
             id,
             request,
@@ -214,7 +215,7 @@ impl Applier<'_> {
             claim,
             status_change,
             wall_ms,
-            is_scheduled,
+            is_privileged,
             enrolled,
             ..
         } = command;
@@ -228,17 +229,17 @@ impl Applier<'_> {
         };
         let Replicated { schedule, store, .. } = self.state;
         // A renewal may have entered the log between the deadline's check and this revocation.
-        let is_renewed = revokes.take_if(|id| is_scheduled && schedule.deadline(*id) > wall_ms);
+        let is_renewed = revokes.take_if(|id| is_expiry && schedule.deadline(*id) > wall_ms);
         let work = match &request {
             Request::LeaseKeepAlive(renew) => {
                 Work::Done(Ok(schedule.renew(renew.id, wall_ms.unwrap_or(0), store)))
             }
             _ if is_renewed.is_some() => Work::Done(Ok(Response::Nothing)),
-            Request::Alarm(alarm) if is_scheduled && alarm.action() == AlarmAction::Activate => {
+            Request::Alarm(alarm) if is_disk_alarm => {
                 self.state.alarms.raise_for_disk(alarm.member_id);
                 Work::Done(Ok(Response::Nothing))
             }
-            _ if is_scheduled => self.begin_allowed(request),
+            _ if is_privileged => self.begin_allowed(request),
             Request::Authenticate(login) => Work::Done(self.log_in(position.index, login)),
             request if request.changes_members() => {
                 Work::Done(self.changes().apply_request(id, &auth.unwrap_or_default(), request))

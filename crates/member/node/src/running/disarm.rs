@@ -97,6 +97,6 @@ pub(super) fn is_outdated(raft: &RaftNode, command: &[u8]) -> bool {
     let raise = Request::Alarm(AlarmRequest { action: AlarmAction::Activate.into(), ..disarm });
     raft.entries_after(index).is_none_or(|entries| {
         let mut commands = entries.iter().filter_map(|entry| Command::decode(&*entry.data).ok());
-        commands.any(|command| command.request == raise && !command.is_scheduled)
+        commands.any(|command| command.request == raise && !command.is_disk_alarm())
     })
 }

@@ -97,7 +97,7 @@ impl Proposer<'_> {
             self.waiting.proposals.take_caller(sequence);
             return Some(0);
         }
-        let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_scheduled);
+        let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_privileged);
         let refused = refused && (self.local.policies.has_operator() || !takes_reserve());
         let admits =
             if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };

@@ -66,7 +66,7 @@ impl Running {
     fn propose_due(&mut self, local: &Local, request: Request) {
         let id = self.waiting.proposals.next_id((self.raft.id(), local.identity.boot().nonce));
         let wall_ms = local.wall_ms();
-        let command = Command { id, request, wall_ms, is_scheduled: true, ..Command::default() };
+        let command = Command { id, request, wall_ms, is_privileged: true, ..Command::default() };
         let command = command.encode_to_vec();
         if self.raft.admits(command.len(), false) == Admit::Now && self.raft.propose(command, false)
         {

@@ -173,7 +173,7 @@ pub(super) fn propose_alarm(
         decided_at: (request.action() == AlarmAction::Deactivate).then_some(state.applied),
         request: request.into(),
         auth: state.users.is_enabled().then(AuthInfo::member),
-        is_scheduled: is_for_disk,
+        is_privileged: is_for_disk,
         ..Command::default()
     };
     let me = (me, local.identity.boot().nonce);

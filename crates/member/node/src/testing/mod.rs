@@ -273,7 +273,7 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         ("the store's note", AppliedState::sample().encode_to_vec()),
     ];
     samples.extend(crate::peers::identity::samples());
-    let scheduled = Command { wall_ms: Some(1), is_scheduled: true, ..Command::default() };
+    let scheduled = Command { wall_ms: Some(1), is_privileged: true, ..Command::default() };
     let deadline_pairs = [1, 2].map(u64::to_le_bytes).concat().into();
     let schedule = AppliedState { deadline_pairs, mark_revision: 3, mark_ms: 4, ..<_>::default() };
     samples.push(("a scheduled command", scheduled.encode_to_vec()));
