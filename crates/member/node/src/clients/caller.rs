@@ -21,9 +21,33 @@ pub(crate) enum Origin {
     Member(RaftId),
 }
 
+/// A session as its client's side knows it. Two origins may use the same id, so the node gives each
+/// session a *number* of its own: see [`Sessions`](crate::clients::sessions::Sessions).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SessionAddress {
+    pub(crate) origin: Origin,
+    /// The id of the session in the frames and inputs of its origin.
+    pub(crate) id: u64,
+}
+
+impl SessionAddress {
+    pub(crate) const fn host(id: u64) -> Self {
+        Self { origin: Origin::Host, id }
+    }
+
+    pub(crate) fn link(link: LinkId, id: u64) -> Self {
+        Self { origin: Origin::Link(link), id }
+    }
+
+    pub(crate) fn member(member: RaftId, id: u64) -> Self {
+        Self { origin: Origin::Member(member), id }
+    }
+}
+
 /// The session and the id of a pending request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Caller {
+    /// The node's number for the session.
     pub(crate) session: u64,
     pub(crate) id: u64,
 }

@@ -9,16 +9,16 @@ use api::{Error, Message, limits};
 use litemap::LiteMap;
 
 use crate::clients::backlog::{Backlog, server_frame};
-use crate::clients::caller::Origin;
+use crate::clients::caller::{Origin, SessionAddress};
 use crate::config::LinkId;
 use crate::io::Output;
 use crate::local::outbox::Outbox;
 
-/// All sessions. The node numbers them itself, because two links may use the same number.
+/// All sessions. The node numbers them itself, because two links may use the same id.
 #[derive(Default)]
 pub(crate) struct Sessions {
-    numbers: BTreeMap<(Origin, u64), u64>,
-    origins: BTreeMap<u64, (Origin, u64)>,
+    numbers: BTreeMap<SessionAddress, u64>,
+    addresses: BTreeMap<u64, SessionAddress>,
     /// Invariant: the number of sessions behind links.
     behind_links: usize,
     /// The sessions that their clients hold, by number.
@@ -30,51 +30,50 @@ pub(crate) struct Sessions {
 impl Sessions {
     /// The node's number for a session, which is created on first use. `None` if there are too many
     /// sessions behind links.
-    pub(crate) fn number(&mut self, origin: Origin, session: u64) -> Option<u64> {
-        if let Some(&number) = self.numbers.get(&(origin, session)) {
+    pub(crate) fn number(&mut self, address: SessionAddress) -> Option<u64> {
+        if let Some(&number) = self.numbers.get(&address) {
             return Some(number);
         }
-        if matches!(origin, Origin::Link(_)) {
+        if matches!(address.origin, Origin::Link(_)) {
             if self.behind_links >= limits::RELAYED_SESSIONS {
                 return None;
             }
             self.behind_links += 1;
         }
         self.last += 1;
-        self.numbers.insert((origin, session), self.last);
-        self.origins.insert(self.last, (origin, session));
+        self.numbers.insert(address, self.last);
+        self.addresses.insert(self.last, address);
         Some(self.last)
     }
 
     /// Ends a session. Returns its number, if there was one.
-    pub(crate) fn end(&mut self, origin: Origin, session: u64) -> Option<u64> {
-        let number = self.numbers.remove(&(origin, session))?;
-        self.origins.remove(&number);
+    pub(crate) fn end(&mut self, address: SessionAddress) -> Option<u64> {
+        let number = self.numbers.remove(&address)?;
+        self.addresses.remove(&number);
         self.held.remove(&number);
-        self.behind_links -= usize::from(matches!(origin, Origin::Link(_)));
-        self.backlog.end(origin, session);
+        self.behind_links -= usize::from(matches!(address.origin, Origin::Link(_)));
+        self.backlog.end(address.origin, address.id);
         Some(number)
     }
 
     /// Ends the sessions of a link that has closed. Returns their numbers.
     pub(crate) fn end_link(&mut self, link: LinkId) -> Vec<u64> {
         self.backlog.end_link(link);
-        let linked = self.numbers.keys().filter(|(origin, _)| matches!(origin, Origin::Link(_)));
+        let linked = self.numbers.keys().filter(|it| matches!(it.origin, Origin::Link(_)));
         debug_assert_eq!(self.behind_links, linked.count());
-        let ended: Vec<u64> = self.of_link(link).map(|(session, _)| session).collect();
-        ended.iter().filter_map(|&session| self.end(Origin::Link(link), session)).collect()
+        let ended: Vec<SessionAddress> = self.of_link(link).map(|(address, _)| address).collect();
+        ended.into_iter().filter_map(|address| self.end(address)).collect()
     }
 
-    /// All sessions, each by its origin and the id that it has there.
-    pub(crate) fn all(&self) -> Vec<(Origin, u64)> {
+    /// The addresses of all sessions.
+    pub(crate) fn all(&self) -> Vec<SessionAddress> {
         self.numbers.keys().copied().collect()
     }
 
     /// The sessions of a link, each with its number.
-    fn of_link(&self, link: LinkId) -> impl Iterator<Item = (u64, u64)> {
-        let origin = Origin::Link(link);
-        let sessions = self.numbers.range((origin, 0)..=(origin, u64::MAX));
-        sessions.map(|((_, session), number)| (*session, *number))
+    fn of_link(&self, link: LinkId) -> impl Iterator<Item = (SessionAddress, u64)> {
+        let all = SessionAddress::link(link, 0)..=SessionAddress::link(link, u64::MAX);
+        self.numbers.range(all).map(|(address, number)| (*address, *number))
     }
 
     /// Records whether the host's queue for a link is full. Returns the numbers of the link's
@@ -118,25 +117,25 @@ impl Sessions {
 
     /// The origin of a session's client; `None` if the session has ended.
     pub(crate) fn origin(&self, number: u64) -> Option<Origin> {
-        self.origins.get(&number).map(|(origin, _)| *origin)
+        self.addresses.get(&number).map(|address| address.origin)
     }
 
-    /// The origin of a session, and the id that it has there; `None` if the session has ended.
-    pub(crate) fn find(&self, number: u64) -> Option<(Origin, u64)> {
-        self.origins.get(&number).copied()
+    /// The address of a session; `None` if the session has ended.
+    pub(crate) fn find(&self, number: u64) -> Option<SessionAddress> {
+        self.addresses.get(&number).copied()
     }
 
     /// Sends a message to a session, unless it has ended.
     pub(crate) fn deliver(&mut self, number: u64, message: ServerMessage, out: &mut Outbox) {
-        let Some(&(origin, session)) = self.origins.get(&number) else { return };
+        let Some(&SessionAddress { origin, id }) = self.addresses.get(&number) else { return };
         let Origin::Link(link) = origin else {
-            return out.push(self.backlog.reply(session, message));
+            return out.push(self.backlog.reply(id, message));
         };
         let mut body = message.encode_to_vec();
         if let Some(error) = self.send_error(origin, &message, body.len()) {
             body = error_instead_of(&message, error).encode_to_vec();
         }
-        out.extend(self.backlog.send(link, session, body));
+        out.extend(self.backlog.send(link, id, body));
     }
 
     /// The error if a message cannot be sent: it is too large for any link, or the link is full.
@@ -167,13 +166,13 @@ impl Sessions {
 }
 
 /// Builds the message that notifies a client that its session has ended, or could not begin.
-pub(crate) fn lost(origin: Origin, session: u64, error: Error) -> Output {
+pub(crate) fn lost(address: SessionAddress, error: Error) -> Output {
     let message = ServerMessage::Lost(error);
-    match origin {
+    match address.origin {
         // `Member` does not occur here: the sessions of peers never end.
-        Origin::Host | Origin::Member(_) => Output::Reply { session, message },
+        Origin::Host | Origin::Member(_) => Output::Reply { session: address.id, message },
         Origin::Link(link) => {
-            Output::Send { link, frame: server_frame(session, &message.encode_to_vec()) }
+            Output::Send { link, frame: server_frame(address.id, &message.encode_to_vec()) }
         }
     }
 }
@@ -215,14 +214,14 @@ mod tests {
     fn only_sessions_behind_links_are_limited() {
         let (mut sessions, limit) = (Sessions::default(), limits::RELAYED_SESSIONS as u64);
         for session in 0..=2 * limit {
-            assert!(sessions.number(Origin::Host, session).is_some());
+            assert!(sessions.number(SessionAddress::host(session)).is_some());
         }
         for session in 0..limit {
-            assert!(sessions.number(Origin::Link(session as u32 % 7), session).is_some());
+            assert!(sessions.number(SessionAddress::link(session as u32 % 7, session)).is_some());
         }
-        assert_eq!(sessions.number(Origin::Link(1), limit), None);
-        assert!(sessions.number(Origin::Link(1), 1).is_some(), "an existing session");
+        assert_eq!(sessions.number(SessionAddress::link(1, limit)), None);
+        assert!(sessions.number(SessionAddress::link(1, 1)).is_some(), "an existing session");
         sessions.end_link(0);
-        assert!(sessions.number(Origin::Link(1), limit).is_some(), "below the limit again");
+        assert!(sessions.number(SessionAddress::link(1, limit)).is_some(), "below the limit again");
     }
 }

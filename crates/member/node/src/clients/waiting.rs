@@ -10,7 +10,7 @@ use api::session::{Answer, Response};
 use api::{Bytes, Error, Message, Result};
 
 use crate::auth::Passwords;
-use crate::clients::caller::{ASKED_SESSION, Caller, Origin};
+use crate::clients::caller::{ASKED_SESSION, Caller, Origin, SessionAddress};
 use crate::clients::leader_requests::LeaderRequests;
 use crate::clients::paged_read::PagedRead;
 use crate::consensus::proposals::Proposals;
@@ -131,10 +131,12 @@ impl Waiting {
         caller: Caller,
         result: Result<Response>,
     ) {
-        let Some((Origin::Member(member), session)) = local.sessions.find(caller.session) else {
+        let address = local.sessions.find(caller.session);
+        let Some(SessionAddress { origin: Origin::Member(member), id: session_id }) = address
+        else {
             return local.reply(caller, result, raft.term(), state.store.revision());
         };
-        if session == ASKED_SESSION {
+        if session_id == ASKED_SESSION {
             let result = local.header_fields(raft.term()).fill_result(result).map(|response| {
                 Response::AskMember(AskMemberResponse {
                     response: response.encode_to_vec().into(),

@@ -6,7 +6,7 @@ use api::sidecar::{FromSidecar, SessionAnswer, SessionMessage};
 use api::{Code, Error, Result, lists};
 
 use super::{InitialCheck, Node};
-use crate::clients::caller::{Caller, Origin};
+use crate::clients::caller::{Caller, Origin, SessionAddress};
 use crate::clients::sessions::lost;
 use crate::clients::sidecar::{SESSION, Sidecar};
 use crate::config::LinkId;
@@ -14,10 +14,13 @@ use crate::io::Output;
 use crate::local::phase::Phase;
 use crate::running::Frontend;
 
+/// The session in which the sidecar makes its own calls.
+const SIDECAR: SessionAddress = SessionAddress::host(SESSION);
+
 impl Node {
     /// Handles a message of a client behind a relay. If it is refused and has no call to
     /// answer, the session ends.
-    pub(super) fn handle_client_frame(&mut self, origin: Origin, session: u64, body: &[u8]) {
+    pub(super) fn handle_client_frame(&mut self, address: SessionAddress, body: &[u8]) {
         let (id, error) =
             match lists::decode_client_message(body, &self.local.config.limits.requests) {
                 Ok(mut message) => {
@@ -28,29 +31,28 @@ impl Node {
                         *credentials =
                             token.filter(|token| !token.is_empty()).map(Credentials::token);
                     }
-                    return self.handle_client_message(origin, session, message);
+                    return self.handle_client_message(address, message);
                 }
                 Err(refusal) => refusal,
             };
-        match id.zip(self.local.sessions.number(origin, session)) {
+        match id.zip(self.local.sessions.number(address)) {
             Some((id, session)) => self.answer(Caller { session, id }, Err(error)),
-            None => self.break_session(origin, session, error),
+            None => self.break_session(address, error),
         }
     }
 
     /// Serves a client's message. With a `refusal`, a request or a watch gets this error instead.
     pub(super) fn serve_client_message(
         &mut self,
-        origin: Origin,
-        session: u64,
+        address: SessionAddress,
         mut message: ClientMessage,
         refusal: Option<Error>,
     ) {
         if matches!(message, ClientMessage::End(_)) {
-            return self.end_session(origin, session);
+            return self.end_session(address);
         }
-        let Some(number) = self.local.sessions.number(origin, session) else {
-            return self.local.outbox.push(lost(origin, session, Error::TooManyRequests));
+        let Some(session) = self.local.sessions.number(address) else {
+            return self.local.outbox.push(lost(address, Error::TooManyRequests));
         };
         if let ClientMessage::Request(Call { request: Request::LeaseGrant(grant), .. }) =
             &mut message
@@ -58,20 +60,20 @@ impl Node {
             self.set_deadline(grant);
         }
         if self.local.sidecar.is_routed(&self.state.followed, &mut message) {
-            let routed = SessionMessage { session: number, message };
+            let routed = SessionMessage { session, message };
             return self.local.outbox.push(Output::Sidecar(routed.into()));
         }
         match message {
             ClientMessage::Request(Call { id, request, credentials }) => {
-                let caller = Caller { session: number, id };
+                let caller = Caller { session, id };
                 self.local.requests += u64::from(!matches!(
                     request,
                     Request::Status(_) | Request::MemberList(_) | Request::AskMember(_)
                 ));
                 // A leaving member still serves the host's clients, until the host closes their
                 // connections.
-                let is_draining =
-                    origin == Origin::Host && matches!(self.local.phase, Phase::Leaving { .. });
+                let is_draining = address.origin == Origin::Host
+                    && matches!(self.local.phase, Phase::Leaving { .. });
                 let frontend = self.frontend(is_draining, refusal);
                 if let Err(error) = frontend
                     .and_then(|mut frontend| frontend.handle_request(caller, request, credentials))
@@ -81,22 +83,22 @@ impl Node {
             }
             ClientMessage::Watch(WatchCall { request, credentials }) => {
                 match self.frontend(false, refusal) {
-                    Ok(mut frontend) => frontend.handle_watch(number, request, credentials),
-                    Err(error) => self.break_session(origin, session, error),
+                    Ok(mut frontend) => frontend.handle_watch(session, request, credentials),
+                    Err(error) => self.break_session(address, error),
                 }
             }
             ClientMessage::Hold(Hold { is_held }) => {
-                self.local.sessions.set_held(number, is_held);
+                self.local.sessions.set_held(session, is_held);
                 if !self.local.policies.has_operator() {
-                    self.local.retained.watches.renew(number, self.local.clock.wall());
+                    self.local.retained.watches.renew(session, self.local.clock.wall());
                 }
                 if let Some(running) = self.stage.running() {
-                    running.watches.update_hold(&self.local, number);
+                    running.watches.update_hold(&self.local, session);
                 }
             }
             ClientMessage::Cancel(Cancel { id }) => {
                 if let Some(running) = self.stage.running() {
-                    running.cancel(Caller { session: number, id });
+                    running.cancel(Caller { session, id });
                 }
             }
             ClientMessage::End(_) | ClientMessage::Nothing => {}
@@ -119,15 +121,15 @@ impl Node {
             FromSidecar::SidecarTasks(tasks) => {
                 // A new sidecar has started. End the old one's session, so that its pending answers
                 // do not reach the new one.
-                self.end_session(Origin::Host, SESSION);
+                self.end_session(SIDECAR);
                 self.local.sidecar = Sidecar::new(tasks, &self.local.config.token);
             }
             FromSidecar::Call(call) => {
-                self.handle_client_message(Origin::Host, SESSION, call.into());
+                self.handle_client_message(SIDECAR, call.into());
             }
             FromSidecar::Pass(SessionMessage { session, message }) => {
-                if let Some((origin, session)) = self.local.sessions.find(session) {
-                    self.handle_client_message(origin, session, message);
+                if let Some(address) = self.local.sessions.find(session) {
+                    self.handle_client_message(address, message);
                 }
             }
             FromSidecar::Reply(reply) => self.reply_for_sidecar(reply),
@@ -142,21 +144,21 @@ impl Node {
         match (answer.result, self.local.sessions.find(session)) {
             // End the session instead of rejecting the watch: clients reopen a broken stream, but
             // do not retry a rejected watch.
-            (Err(error), Some((origin, session)))
+            (Err(error), Some(address))
                 if caller.is_watch() && error.code() == Code::Unavailable =>
             {
-                self.break_session(origin, session, error);
+                self.break_session(address, error);
             }
             (result, _) => self.answer(caller, result),
         }
     }
 
     /// Ends a session, and tells its client why.
-    fn break_session(&mut self, origin: Origin, session: u64, error: Error) {
-        self.local.outbox.push(lost(origin, session, error));
-        self.end_session(origin, session);
+    fn break_session(&mut self, address: SessionAddress, error: Error) {
+        self.local.outbox.push(lost(address, error));
+        self.end_session(address);
         if self.initial_check == InitialCheck::Pending {
-            self.queued.retain(|queued| (queued.origin, queued.session) != (origin, session));
+            self.queued.retain(|queued| queued.address != address);
         }
     }
 
@@ -164,17 +166,16 @@ impl Node {
     /// move to another member.
     pub(super) fn break_sessions(&mut self) {
         let Err(error) = self.check_serving() else { return };
-        for (origin, session) in self.local.sessions.all() {
-            if !matches!(origin, Origin::Member(_)) && (origin, session) != (Origin::Host, SESSION)
-            {
-                self.break_session(origin, session, error.clone());
+        for address in self.local.sessions.all() {
+            if !matches!(address.origin, Origin::Member(_)) && address != SIDECAR {
+                self.break_session(address, error.clone());
             }
         }
     }
 
-    fn end_session(&mut self, origin: Origin, session: u64) {
-        if let Some(number) = self.local.sessions.end(origin, session) {
-            self.end_requests(number);
+    fn end_session(&mut self, address: SessionAddress) {
+        if let Some(session) = self.local.sessions.end(address) {
+            self.end_requests(session);
         }
     }
 

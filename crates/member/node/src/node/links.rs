@@ -10,7 +10,7 @@ use api::member_keys::PublicKey;
 use api::noise::OrderedSession;
 
 use super::Node;
-use crate::clients::caller::Origin;
+use crate::clients::caller::{Origin, SessionAddress};
 use crate::clients::sessions::lost;
 use crate::config::{LinkId, LinkKind};
 use crate::local::Local;
@@ -32,7 +32,7 @@ impl Node {
             self.resume_restore();
         }
         self.local.outbox.drop_link(link);
-        self.queued.retain(|queued| queued.origin != Origin::Link(link));
+        self.queued.retain(|queued| queued.address.origin != Origin::Link(link));
         for session in self.local.sessions.end_link(link) {
             self.end_requests(session);
         }
@@ -153,15 +153,19 @@ impl Node {
             },
             Frame::Client { session, .. } if self.local.peers.encrypts(link) => {
                 self.local.peers.client_arrived(link);
-                self.local.outbox.push(lost(Origin::Link(link), session, private_cluster_error()));
+                self.local
+                    .outbox
+                    .push(lost(SessionAddress::link(link, session), private_cluster_error()));
             }
             Frame::Client { session, body } => {
                 self.local.peers.client_arrived(link);
-                self.handle_client_frame(Origin::Link(link), session, body);
+                self.handle_client_frame(SessionAddress::link(link, session), body);
             }
             Frame::Piece { session, last, body } if !self.local.peers.encrypts(link) => {
                 match self.local.peers.join_request(link, body, last) {
-                    Some(body) => self.handle_client_frame(Origin::Link(link), session, &body),
+                    Some(body) => {
+                        self.handle_client_frame(SessionAddress::link(link, session), &body);
+                    }
                     None => self.local.outbox.send(link, empty_piece(session)),
                 }
             }

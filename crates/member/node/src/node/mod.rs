@@ -34,7 +34,7 @@ use wal::Recovered;
 
 pub use self::flush::FinalFlush;
 pub use self::initial_check::InitialCheck;
-use crate::clients::caller::Origin;
+use crate::clients::caller::SessionAddress;
 use crate::clients::sessions::Sessions;
 use crate::clients::sidecar::{self, Sidecar};
 use crate::config::{Config, StartError, check_config};
@@ -267,7 +267,7 @@ impl Node {
             Input::LinkWritable { link } => self.set_link_full(link, false),
             Input::Frame { link, bytes } => self.handle_frame(link, bytes),
             Input::Client { session, message } => {
-                self.handle_client_message(Origin::Host, session, message);
+                self.handle_client_message(SessionAddress::host(session), message);
             }
             Input::Persisted { number } => self.handle_persisted(number),
             Input::Done(done) => {

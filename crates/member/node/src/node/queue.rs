@@ -8,13 +8,12 @@ use api::session::ClientMessage;
 
 use super::overdue::Awaited;
 use super::{InitialCheck, Node};
-use crate::clients::caller::Origin;
+use crate::clients::caller::SessionAddress;
 use crate::local::clock::Time;
 
 /// A client's message that waits.
 pub(super) struct Queued {
-    pub(super) origin: Origin,
-    pub(super) session: u64,
+    pub(super) address: SessionAddress,
     pub(super) message: ClientMessage,
     pub(super) awaited: Awaited,
     /// The wall time of the message's arrival.
@@ -26,15 +25,14 @@ impl Node {
     /// Serves a client's message, or queues it.
     pub(super) fn handle_client_message(
         &mut self,
-        origin: Origin,
-        session: u64,
+        address: SessionAddress,
         message: ClientMessage,
     ) {
         let (arrived_ms, deadline) = (self.local.clock.wall(), self.local.request_deadline());
         let awaited = Awaited::Nothing;
-        let mut queued = Queued { origin, session, message, awaited, arrived_ms, deadline };
+        let mut queued = Queued { address, message, awaited, arrived_ms, deadline };
         if self.queued.is_empty() && self.may_serve(&mut queued) {
-            return self.serve_client_message(origin, session, queued.message, None);
+            return self.serve_client_message(address, queued.message, None);
         }
         self.queued.push_back(queued);
     }
@@ -45,8 +43,7 @@ impl Node {
         // The reads that wait for leases, and that later messages have passed.
         let mut passed: Vec<Queued> = Vec::new();
         while let Some(mut next) = self.queued.pop_front() {
-            let is_of_session =
-                |read: &Queued| (read.origin, read.session) == (next.origin, next.session);
+            let is_of_session = |read: &Queued| read.address == next.address;
             let ends_read =
                 matches!(next.message, ClientMessage::End(_)) && passed.iter().any(is_of_session);
             let refusal = if !ends_read && self.may_serve(&mut next) {
@@ -62,7 +59,7 @@ impl Node {
                 self.queued.push_front(next);
                 break;
             };
-            self.serve_client_message(next.origin, next.session, next.message, refusal);
+            self.serve_client_message(next.address, next.message, refusal);
         }
         passed.into_iter().rev().for_each(|read| self.queued.push_front(read));
         self.queued.len() < count

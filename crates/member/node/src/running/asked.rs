@@ -8,7 +8,7 @@ use api::session::Request;
 use api::{Error, Result, limits};
 
 use super::requests::Frontend;
-use crate::clients::caller::{ASKED_SESSION, Caller, Origin};
+use crate::clients::caller::{ASKED_SESSION, Caller, SessionAddress};
 use crate::clients::waiting::{Until, unreachable_member};
 use crate::local::clock::Time;
 
@@ -50,7 +50,7 @@ impl Frontend<'_> {
     /// Serves a request that a member has passed on, after it has checked its client.
     pub(super) fn serve_member(&mut self, from: RaftId, id: u64, request: &[u8]) {
         let ask = AskMemberRequest { member_id: 0, request: request.to_vec().into() };
-        let session = self.local.sessions.number(Origin::Member(from), ASKED_SESSION);
+        let session = self.local.sessions.number(SessionAddress::member(from, ASKED_SESSION));
         let (Some(request), Some(session)) = (ask.inner(), session) else { return };
         let caller = Caller { session, id };
         if let Err(error) = self.handle_request(caller, request, None) {

@@ -7,7 +7,7 @@ use api::identity::RaftId;
 use api::session::Call;
 
 use super::ready::split_into_frames;
-use crate::clients::caller::{Caller, Origin};
+use crate::clients::caller::{Caller, SessionAddress};
 use crate::clients::leader_requests::is_leader_request;
 use crate::clients::waiting::Waiting;
 use crate::consensus::raft_node::RaftNode;
@@ -60,7 +60,9 @@ impl LeaderCalls<'_> {
         if !self.raft.is_leader() || !is_leader_request(&request) {
             return;
         }
-        let Some(session) = self.local.sessions.number(Origin::Member(from), 0) else { return };
+        let Some(session) = self.local.sessions.number(SessionAddress::member(from, 0)) else {
+            return;
+        };
         let deadline = self.local.request_deadline();
         let (bytes, read_request) = (request.encoded_len(), ReadRequest::Call(request));
         let caller = Caller { session, id };

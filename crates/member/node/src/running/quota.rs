@@ -9,7 +9,7 @@ use mvcc::{Budget, check};
 use super::Running;
 use super::writes::Writer;
 use crate::auth::AuthInfo;
-use crate::clients::caller::{Caller, Origin};
+use crate::clients::caller::{Caller, SessionAddress};
 use crate::clients::waiting::Until;
 use crate::local::Local;
 use crate::maintenance::space::Space;
@@ -109,7 +109,7 @@ impl Writer<'_> {
     pub(super) fn takes_reserve(&self, caller: Caller, request: &Request, auth: &AuthInfo) -> bool {
         let Self { local, state, space, waiting, .. } = self;
         if local.policies.has_operator()
-            || local.sessions.find(caller.session) != Some((Origin::Host, RESERVE_SESSION))
+            || local.sessions.find(caller.session) != Some(SessionAddress::host(RESERVE_SESSION))
             || !needs_space(request)
         {
             return false;

@@ -12,7 +12,7 @@ use super::logins::Authorizer;
 use super::reads::Reader;
 use super::writes::Writer;
 use crate::auth::{AuthInfo, Tokens, has_password};
-use crate::clients::caller::{ASKED_SESSION, Caller, Origin};
+use crate::clients::caller::{ASKED_SESSION, Caller, Origin, SessionAddress};
 use crate::clients::leader_requests::is_leader_request;
 use crate::clients::paged_read::PagedRead;
 use crate::clients::sidecar;
@@ -273,8 +273,9 @@ impl Frontend<'_> {
         auth: AuthInfo,
         budget: &mut Budget,
     ) -> Result<()> {
-        if let Some((Origin::Member(_), session)) = self.local.sessions.find(caller.session)
-            && session != ASKED_SESSION
+        if let Some(SessionAddress { origin: Origin::Member(_), id }) =
+            self.local.sessions.find(caller.session)
+            && id != ASKED_SESSION
         {
             self.answer_as_leader(caller, &request);
             return Ok(());
@@ -312,8 +313,9 @@ impl Frontend<'_> {
     fn check_equal(&self, caller: Caller, request: &Request) -> Result<()> {
         let reads_keys =
             matches!(request, Request::Range(_) | Request::RangePart(_) | Request::Txn(_));
-        let is_sidecar =
-            || self.local.sessions.find(caller.session) == Some((Origin::Host, sidecar::SESSION));
+        let is_sidecar = || {
+            self.local.sessions.find(caller.session) == Some(SessionAddress::host(sidecar::SESSION))
+        };
         match self.state.followed.check_equal() {
             Err(error) if reads_keys && !is_sidecar() => Err(error),
             _ => Ok(()),

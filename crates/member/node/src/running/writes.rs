@@ -12,7 +12,7 @@ use super::repeats::REPEAT_MS;
 use super::space::Disk;
 use super::{deletions, quota};
 use crate::auth::{AuthInfo, Hashing, PasswordRequest, token_prefix};
-use crate::clients::caller::{Caller, Origin};
+use crate::clients::caller::{Caller, Origin, SessionAddress};
 use crate::clients::waiting::{Until, Waiting};
 use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
@@ -145,7 +145,9 @@ impl Writer<'_> {
             return;
         }
         // No client waits for the answer, so use this member's internal session.
-        let Some(session) = self.local.sessions.number(Origin::Member(me), 0) else { return };
+        let Some(session) = self.local.sessions.number(SessionAddress::member(me, 0)) else {
+            return;
+        };
         let auth = if self.state.users.is_enabled() { AuthInfo::member() } else { <_>::default() };
         let remove = MemberRemoveRequest { id: me.0 }.into();
         let _ = self.submit_write(Caller { session, id: u64::MAX }, remove, auth);
