@@ -17,14 +17,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use api::identity::RaftId;
-use api::session::Request;
 use api::{Error, Message, limits};
 
-use crate::auth::AuthInfo;
 use crate::clients::caller::Caller;
 use crate::consensus::command::Command;
-use crate::consensus::request_id::RequestId;
+use crate::consensus::request_id::{RequestId, Requester};
 use crate::local::clock::Time;
 use crate::state::alarms::needs_space;
 
@@ -107,34 +104,10 @@ impl Proposals {
         self.bytes
     }
 
+    /// Adds a command, and gives it the next request id.
     pub(crate) fn add(
         &mut self,
-        me: (RaftId, u64),
-        caller: Caller,
-        write: (Request, AuthInfo, Option<u64>),
-        deadline: Time,
-    ) -> Result<(), Error> {
-        self.add_as(me, caller, write, false, deadline)
-    }
-
-    /// Like [`Self::add`], with a choice of [`Command::is_privileged`].
-    pub(crate) fn add_as(
-        &mut self,
-        me: (RaftId, u64),
-        caller: Caller,
-        (request, auth, wall_ms): (Request, AuthInfo, Option<u64>),
-        is_privileged: bool,
-        deadline: Time,
-    ) -> Result<(), Error> {
-        let auth = (auth != AuthInfo::default()).then_some(auth);
-        let command = Command { request, auth, wall_ms, is_privileged, ..Command::default() };
-        self.add_command(me, caller, command, deadline)
-    }
-
-    /// Adds a command, and gives it the next request id.
-    pub(crate) fn add_command(
-        &mut self,
-        me: (RaftId, u64),
+        me: Requester,
         caller: Caller,
         command: Command,
         deadline: Time,
@@ -235,9 +208,9 @@ impl Proposals {
     }
 
     /// Returns a new request id.
-    pub(crate) fn next_id(&mut self, (raft, nonce): (RaftId, u64)) -> RequestId {
+    pub(crate) fn next_id(&mut self, me: Requester) -> RequestId {
         self.last_sequence += 1;
-        RequestId { raft, nonce, sequence: self.last_sequence }
+        me.request_id(self.last_sequence)
     }
 
     /// The next write to send to a leader. `needs_space` chooses the queue.

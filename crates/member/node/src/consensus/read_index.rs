@@ -16,14 +16,13 @@
 
 use std::collections::VecDeque;
 
-use api::identity::RaftId;
 use api::session::{Credentials, Request};
 use api::watch::WatchCreateRequest;
 use api::{Error, limits};
 use litemap::LiteMap;
 
 use crate::clients::caller::{Caller, Origin};
-use crate::consensus::request_id::RequestId;
+use crate::consensus::request_id::Requester;
 use crate::local::clock::Time;
 
 /// A request that waits until this member has caught up with the leader.
@@ -113,7 +112,7 @@ impl Reads {
     /// is in flight, or the newest request is older than `timeout`, or was sent in another term.
     pub(crate) fn next_context(
         &mut self,
-        me: (RaftId, u64),
+        me: Requester,
         now: Time,
         timeout: u64,
         term: u64,
@@ -124,8 +123,7 @@ impl Reads {
             _ => {}
         }
         self.last_sequence += 1;
-        let (raft, nonce) = me;
-        let id = RequestId { raft, nonce, sequence: self.last_sequence };
+        let id = me.request_id(self.last_sequence);
         let context = api::Message::encode_to_vec(&id);
         let reads = std::mem::take(&mut self.waiting);
         self.attempts.push_back(Attempt { context: context.clone(), reads, sent_at: now, term });
@@ -237,7 +235,7 @@ mod tests {
         }
     }
 
-    const ME: (RaftId, u64) = (RaftId(1), 1);
+    const ME: Requester = Requester { raft: api::identity::RaftId(1), nonce: 1 };
 
     /// The number of reads that can be answered at this index.
     fn ready(reads: &mut Reads, applied: u64) -> usize {

@@ -17,3 +17,16 @@ pub(crate) struct RequestId {
     #[prost(uint64, tag = "3")]
     pub(crate) sequence: u64,
 }
+
+/// The boot of a member that makes requests: the part of their ids that they share.
+#[derive(Clone, Copy)]
+pub(crate) struct Requester {
+    pub(crate) raft: RaftId,
+    pub(crate) nonce: u64,
+}
+
+impl Requester {
+    pub(crate) fn request_id(self, sequence: u64) -> RequestId {
+        RequestId { raft: self.raft, nonce: self.nonce, sequence }
+    }
+}

@@ -22,6 +22,7 @@ use crate::clients::header_fields::HeaderFields;
 use crate::clients::sessions::Sessions;
 use crate::clients::sidecar::Sidecar;
 use crate::config::{Config, LinkId};
+use crate::consensus::request_id::Requester;
 use crate::io::Output;
 use crate::local::clock::{Clock, Time};
 use crate::local::notice::{MAX_NOTICES, Notice};
@@ -121,11 +122,17 @@ impl Local {
         self.outbox.push(Output::Report(report));
     }
 
+    /// This boot as the source of request ids. `raft` is this member's id.
+    pub(crate) fn requester(&self, raft: RaftId) -> Requester {
+        Requester { raft, nonce: self.identity.boot().nonce }
+    }
+
     /// Sends a frame to a peer, if it is reachable.
     pub(crate) fn send_to(&mut self, to: RaftId, body: &PeerBody<'_>) {
-        let (body, now) = ((body, self.config.limits.fragment_bytes), self.now());
-        self.peers
-            .send((&self.identity, to), body, now, |link, frame| self.outbox.send(link, frame));
+        let fragment_bytes = self.config.limits.fragment_bytes;
+        let now = self.now();
+        let send = |link, frame| self.outbox.send(link, frame);
+        self.peers.send(&self.identity, to, body, fragment_bytes, now, send);
     }
 
     /// Sends a frame of the handshake to a peer, once this member's identity is durable.

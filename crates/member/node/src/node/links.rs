@@ -230,7 +230,7 @@ impl Node {
             (Route::Names { from, .. }, body) => self.handle_named_frame(link, (from, key), body),
             (Route::Members { from, from_boot, counter, .. }, body) => {
                 let is_for_me = self.local.identity.is_receiver_of(route);
-                if is_for_me && self.local.peers.receive(link, (*from, *from_boot), *counter) {
+                if is_for_me && self.local.peers.receive(link, *from, *from_boot, *counter) {
                     if let Some(running) = self.stage.running() {
                         running.record_progress(&mut self.local, *from, &body);
                     }
@@ -281,7 +281,7 @@ impl Node {
     /// Resets the handshake with the sender of an invalid frame. Other members are not affected.
     fn reset_handshake(&mut self, link: LinkId, route: &Route) {
         if let Route::Members { from, from_boot, counter, .. } = route
-            && self.local.peers.receive(link, (*from, *from_boot), *counter)
+            && self.local.peers.receive(link, *from, *from_boot, *counter)
         {
             self.local.peers.reset_handshake(*from);
         }

@@ -627,8 +627,10 @@ impl Peers {
     /// Passes the frames with a body to `send`. Returns `None` if the peer is not connected.
     pub(crate) fn send(
         &mut self,
-        (me, to): (&Identity, RaftId),
-        (body, fragment_bytes): (&PeerBody<'_>, usize),
+        me: &Identity,
+        to: RaftId,
+        body: &PeerBody<'_>,
+        fragment_bytes: usize,
         now: Time,
         mut send: impl FnMut(LinkId, Vec<u8>),
     ) -> Option<()> {
@@ -671,12 +673,7 @@ impl Peers {
 
     /// Whether to accept a frame: its sender's boot is active, and its counter is new. The frame
     /// also proves that the peer accepts this member's boot.
-    pub(crate) fn receive(
-        &mut self,
-        link: LinkId,
-        (from, boot): (RaftId, Boot),
-        counter: u64,
-    ) -> bool {
+    pub(crate) fn receive(&mut self, link: LinkId, from: RaftId, boot: Boot, counter: u64) -> bool {
         let Some(name) = self.names.get(&from) else { return false };
         let Some(peer) = self.by_name.get_mut(name).filter(|peer| peer.raft == Some(from)) else {
             return false;

@@ -339,7 +339,7 @@ pub(super) fn revoke_expired(
     if local.policies.has_wall_leases() {
         return;
     }
-    let me = (raft.id(), local.identity.boot().nonce);
+    let me = local.requester(raft.id());
     let Replicated { store, users, followed, .. } = state;
     let (now, grace) = (local.now(), local.config.timing.election_ms);
     let term = (raft.is_leader() && raft.has_committed_in_term()).then(|| raft.term());

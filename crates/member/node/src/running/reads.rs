@@ -12,6 +12,7 @@ use crate::clients::leader_requests::is_leader_request;
 use crate::clients::member_list::member_list;
 use crate::clients::paged_read::PagedRead;
 use crate::clients::waiting::Waiting;
+use crate::consensus::command::Command;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::maintenance::holds::is_tight;
@@ -41,7 +42,7 @@ impl Reader<'_> {
         if !self.raft.has_committed_in_term() {
             return;
         }
-        let me = (self.raft.id(), self.local.identity.boot().nonce);
+        let me = self.local.requester(self.raft.id());
         let (term, timeout) = (self.raft.term(), self.local.config.timing.read_retry_ms());
         if let Some(context) = self.waiting.reads.next_context(me, self.local.now(), timeout, term)
         {
@@ -172,8 +173,9 @@ impl Reader<'_> {
                 return self.answer(caller, Ok(LeaseTimeToLiveResponse { keys, ..answer }.into()));
             }
             (now, renewal) => {
-                let me = (self.raft.id(), self.local.identity.boot().nonce);
-                self.waiting.proposals.add(me, caller, (renewal, <_>::default(), now), deadline)
+                let me = self.local.requester(self.raft.id());
+                let command = Command { request: renewal, wall_ms: now, ..Command::default() };
+                self.waiting.proposals.add(me, caller, command, deadline)
             }
         };
         if let Err(error) = queued {

@@ -64,7 +64,7 @@ impl Running {
     }
 
     fn propose_due(&mut self, local: &Local, request: Request) {
-        let id = self.waiting.proposals.next_id((self.raft.id(), local.identity.boot().nonce));
+        let id = self.waiting.proposals.next_id(local.requester(self.raft.id()));
         let wall_ms = local.wall_ms();
         let command = Command { id, request, wall_ms, is_privileged: true, ..Command::default() };
         let command = command.encode_to_vec();

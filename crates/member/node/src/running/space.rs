@@ -176,9 +176,9 @@ pub(super) fn propose_alarm(
         is_privileged: is_for_disk,
         ..Command::default()
     };
-    let me = (me, local.identity.boot().nonce);
+    let me = local.requester(me);
     // Ignore a full proposal queue: the alarm is proposed again later.
-    let _ = proposals.add_command(me, NO_CALLER, command, deadline);
+    let _ = proposals.add(me, NO_CALLER, command, deadline);
 }
 
 /// The NOSPACE alarm of a member.

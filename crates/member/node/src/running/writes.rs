@@ -14,6 +14,7 @@ use super::{deletions, quota};
 use crate::auth::{AuthInfo, Hashing, PasswordRequest, token_prefix};
 use crate::clients::caller::{Caller, Origin, SessionAddress};
 use crate::clients::waiting::{Until, Waiting};
+use crate::consensus::command::Command;
 use crate::consensus::raft_node::RaftNode;
 use crate::io::Output;
 use crate::local::Local;
@@ -76,14 +77,20 @@ impl Writer<'_> {
         if !takes_reserve && !self.has_space_for(&request) {
             return self.refuse_for_space(caller, &request);
         }
-        let me = (self.raft.id(), self.local.identity.boot().nonce);
+        let me = self.local.requester(self.raft.id());
         let deadline = self.local.request_deadline();
         let ordered_key = match &request {
             Request::Put(put) if self.local.orders_puts => Some(crate::fingerprint(&put.key)),
             _ => None,
         };
-        let write = (request, auth, self.local.wall_ms());
-        self.waiting.proposals.add_as(me, caller, write, takes_reserve, deadline)?;
+        let command = Command {
+            request,
+            auth: (auth != AuthInfo::default()).then_some(auth),
+            wall_ms: self.local.wall_ms(),
+            is_privileged: takes_reserve,
+            ..Command::default()
+        };
+        self.waiting.proposals.add(me, caller, command, deadline)?;
         if let Some(key) = ordered_key {
             self.waiting.proposals.order_last_put(key);
         }
