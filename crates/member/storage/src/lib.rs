@@ -49,7 +49,7 @@ pub use mvcc::base::SharedBase;
 pub use mvcc::history::rows_of;
 pub use mvcc::job::{Done, Job};
 pub use opened::{OpenError, Opened};
-pub use restore::{RESTORED_FILE, Restore, RestoreError, RowsDigest, begin_log};
+pub use restore::{RESTORED_FILE, Restore, RestoreError, RowsChecksum, begin_log};
 pub use store_worker::{Progress, StoreWorker, StoreWorkerOptions, store_file};
 pub use wal::{Batch, Record, Recovered};
 #[cfg(feature = "std-fs")]

@@ -76,14 +76,14 @@ pub struct Restore {
     summary: Summary,
     run: Run,
     last: Revision,
-    digest: RowsDigest,
+    checksum: RowsChecksum,
 }
 
 /// The CRC-32C of the rows of a backup.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct RowsDigest(u32);
+pub struct RowsChecksum(u32);
 
-impl RowsDigest {
+impl RowsChecksum {
     /// Adds the next row.
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
         self.0 = crc32c::crc32c_append(crc32c::crc32c_append(self.0, key), value);
@@ -94,6 +94,12 @@ impl RowsDigest {
     #[must_use]
     pub fn matches(self, digest: u64, compact_revision: i64) -> bool {
         [self, self.bumped(compact_revision)].iter().any(|own| u64::from(own.0) == digest >> 32)
+    }
+
+    /// The digest of rows with this checksum and this size. Tokens of clusters contain it, so its
+    /// layout cannot change.
+    fn digest(self, bytes: u64) -> u64 {
+        u64::from(self.0) << 32 | bytes & u64::from(u32::MAX)
     }
 
     fn bumped(mut self, revision: i64) -> Self {
@@ -150,7 +156,7 @@ impl Restore {
             summary: Summary::empty(),
             run: Run::default(),
             last: Revision::default(),
-            digest: RowsDigest::default(),
+            checksum: RowsChecksum::default(),
         })
     }
 
@@ -170,7 +176,7 @@ impl Restore {
                 return Err(RestoreError::Invalid(format!("revision {main} is out of order")));
             }
             self.last = at;
-            self.digest.add(&key, &value);
+            self.checksum.add(&key, &value);
             decoded.push((at, value));
         }
         self.load(decoded)
@@ -187,7 +193,7 @@ impl Restore {
         for row in base.rows(Revision::default()) {
             new.load(vec![row.map_err(|damage| FileError::other(damage.0))?])?;
         }
-        (new.last, new.digest) = (self.last, self.digest);
+        (new.last, new.checksum) = (self.last, self.checksum);
         Ok(())
     }
 
@@ -224,7 +230,10 @@ impl Restore {
         change.commit(None, true)
     }
 
-    /// Completes the store, and closes its file. Returns a digest of its rows and its revision.
+    /// Completes the store, and closes its file. Returns the *digest* by which members compare
+    /// their backups. Its upper half is the [checksum](RowsChecksum) of the rows, and also of the
+    /// revision if that is above the last row's. Its lower half is the size of the rows in bytes,
+    /// modulo 2³². It detects a mistake, but not a forgery.
     ///
     /// `compact_revision` is 0 if the history was never compacted. `leases` are ids with their
     /// granted TTLs in seconds. `applied_state` is the member's encoded state.
@@ -258,12 +267,12 @@ impl Restore {
         let summary = history::summary(self.last.main, compact_revision, leases);
         // Members whose revisions were bumped by different numbers must not form a cluster.
         if summary.revision > self.last.main.max(1) {
-            self.digest = self.digest.bumped(summary.revision);
+            self.checksum = self.checksum.bumped(summary.revision);
         }
         self.change()?.commit(Some(&Summary { bytes, applied_state, ..summary }), true)?;
         // Read the summary back, as a member will at its start.
         self.generation.base()?;
-        Ok(u64::from(self.digest.0) << 32 | bytes & u64::from(u32::MAX))
+        Ok(self.checksum.digest(bytes))
     }
 
     fn change(&mut self) -> Result<Change, FileError> {

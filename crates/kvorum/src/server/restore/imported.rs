@@ -22,7 +22,7 @@ use api::identity::Incarnation;
 use backup::Import;
 use node::DirectoryOwner;
 use storage::std_fs::FILE_MODE;
-use storage::{IMPORTS_MARKED_FILE, RowsDigest};
+use storage::{IMPORTS_MARKED_FILE, RowsChecksum};
 
 use super::DATABASE;
 use crate::restored::write_synced;
@@ -156,7 +156,7 @@ fn nanos(path: &Path) -> u128 {
 }
 
 fn has_rows(database: &Import, digest: u64) -> bool {
-    let mut rows = RowsDigest::default();
+    let mut rows = RowsChecksum::default();
     for part in database.parts(false) {
         let Ok(part) = part else { return false };
         part.iter().for_each(|row| rows.add(&row.key, &row.value));
