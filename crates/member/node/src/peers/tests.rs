@@ -1,10 +1,12 @@
 //! Tests which handshakes and links a stranger can affect.
 
-use api::identity::Incarnation;
-use api::member_keys::KeyPair;
+use api::frame::MemberIdentity;
+use api::identity::{ClusterId, Incarnation};
+use api::member_keys::{KeyPair, PublicKey};
 use api::noise::{Entropy, StaticKeys};
 
 use super::*;
+use crate::config::LinkKind;
 
 fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
     let mut peers =

@@ -22,6 +22,7 @@ mod newcomers;
 mod old_release;
 mod origin;
 pub(super) mod state;
+mod table;
 
 use api::cluster::Invitation;
 use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
