@@ -3,8 +3,10 @@
 //! Members with empty directories first [search](cluster_search) for a cluster that exists
 //! already. If there is none, they agree on the list by a ballot: see [`bootstrap`]. The other
 //! modules prepare a directory before its node starts: from a [backup](restored), from
-//! [etcd's data](from_etcd), or from [an older format](converted).
+//! [etcd's data](from_etcd), or from [an older format](converted). Members accept each other only
+//! if their logs have the same [`beginning`].
 
+pub(crate) mod beginning;
 pub(crate) mod bootstrap;
 pub(crate) mod cluster_search;
 pub mod converted;

@@ -28,7 +28,7 @@ use sha2::{Digest, Sha256};
 
 use crate::config::Timing;
 use crate::consensus::log::LogPosition;
-use crate::formation::restored::first_u64;
+use crate::formation::beginning::first_u64;
 use crate::local::clock::Time;
 use crate::state::level::Checkpoint;
 use crate::state::membership::Members;

@@ -16,7 +16,7 @@ use api::identity::Formation;
 
 use super::{Action, Handshaker};
 use crate::config::LinkId;
-use crate::formation::restored::{ANOTHER_TOKEN, Beginning};
+use crate::formation::beginning::{ANOTHER_TOKEN, Beginning};
 use crate::peers::Peers;
 use crate::peers::identity::Identity;
 use crate::state::membership::Members;
