@@ -8,7 +8,7 @@ use api::kv::{CompactionRequest, PutRequest, RangeRequest};
 use api::maintenance::StatusRequest;
 use api::session::{Request, Response};
 use api::{Bytes, Error};
-use node::{Config, Logins, StorageLimits, Timing};
+use node::{Config, LinkKind, Logins, StorageLimits, Timing};
 use storage::{Directory, File, FileError, MemDirectory, MemFile};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
