@@ -35,7 +35,7 @@ const BANNED: &[&str] = &[
 const STD_FS: &str = "crates/member/storage/src/std_fs.rs";
 
 /// The crate whose state machines are written as futures, which it polls itself without a runtime.
-const POLLS_ITS_FUTURES: &str = "crates/etcd/faults/";
+const POLLS_ITS_FUTURES: &str = "crates/faults/";
 
 /// Checks the sources of the core, without their tests.
 pub(super) fn check(metadata: &Metadata) -> Result<()> {

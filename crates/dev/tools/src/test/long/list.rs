@@ -211,7 +211,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
             "crates/dev/tools/src/packaging",
             "crates/etcd/callers",
             "crates/member/api",
-            "crates/etcd/faults",
+            "crates/faults",
             "crates/member/mvcc",
             "crates/member/node",
             "tests/package",
@@ -267,7 +267,7 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         name: "fault-calls",
         about: "each call of the API during faults, at etcd and at a test cluster",
         unit: "tests",
-        covers: &["crates/etcd/faults", "crates/kvorum", "crates/member", "tests/fault-calls.txt"],
+        covers: &["crates/faults", "crates/kvorum", "crates/member", "tests/fault-calls.txt"],
         round: Round::Once(ETCD, round::fault_calls),
     },
     LongTest {
