@@ -4,7 +4,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
 use anyhow::{Result, bail};
-use storage::{Directory, FileError};
+use storage::{Directory, FileError, FileErrorKind};
 
 use crate::server::flags::ServerArgs;
 use crate::server::host::Removed;
@@ -41,7 +41,7 @@ where
 
 /// Whether another process holds the lock of the data directory.
 fn is_locked(error: &FileError) -> bool {
-    error.text.ends_with("is in use by another process")
+    error.kind == FileErrorKind::Locked
 }
 
 /// Notifies systemd that the member is ready, if `NOTIFY_SOCKET` is set.

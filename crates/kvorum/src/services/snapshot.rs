@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use api::Bytes;
 use api::history::{HistoryPartRequest, HistoryPartResponse};
+use api::{Bytes, ErrorKind};
 use backup::Export;
 use etcd_grpc::etcdserverpb as pb;
 use futures_util::stream::try_unfold;
@@ -33,9 +33,6 @@ const RETRIES: u32 = 5;
 const NOTICE_INTERVAL: Duration = Duration::from_secs(20);
 
 const INTERRUPTED: &str = "kvorum: the backup was interrupted";
-
-/// The beginning of a member's refusal while the others go on without it.
-const FULL_DISK: &str = "kvorum: this member's disk is full";
 
 type Reading = JoinHandle<Result<HistoryPartResponse>>;
 
@@ -135,8 +132,9 @@ impl Exporter {
     async fn step(&mut self, request: HistoryPartRequest) -> Result<Bytes> {
         let reading = self.reading.take().unwrap_or_else(|| self.read(request));
         match reading.await.map_err(interrupted)? {
-            // etcd's client would repeat the call for ever after `Unavailable`.
-            Err(status) if status.message().starts_with(FULL_DISK) => {
+            // The other members go on without this one. etcd's client would repeat the call for
+            // ever after `Unavailable`.
+            Err(status) if ErrorKind::of(status.message()) == Some(ErrorKind::DiskFull) => {
                 Err(Status::failed_precondition(status.message()))
             }
             // The member has interrupted the backup. No bytes were sent yet, so restart.

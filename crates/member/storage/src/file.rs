@@ -90,6 +90,8 @@ impl<F: File + ?Sized> File for Box<F> {
 pub enum FileErrorKind {
     /// There is no space on the disk, or in the browser's quota.
     NoSpace,
+    /// Another process has locked the directory.
+    Locked,
     /// Any other error.
     Other,
 }
@@ -104,7 +106,7 @@ pub struct FileError {
 }
 
 impl FileError {
-    /// An error that is not a lack of space.
+    /// An error of the kind [`FileErrorKind::Other`].
     #[must_use]
     pub fn other(text: impl Into<String>) -> Self {
         Self { kind: FileErrorKind::Other, text: text.into() }
@@ -121,7 +123,7 @@ impl fmt::Display for FileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             FileErrorKind::NoSpace => write!(f, "no space left: {}", self.text),
-            FileErrorKind::Other => f.write_str(&self.text),
+            FileErrorKind::Locked | FileErrorKind::Other => f.write_str(&self.text),
         }
     }
 }

@@ -535,7 +535,7 @@ impl<D: Directory> Log<D> {
         let begun = self.reserve(header.len() as u64).and_then(|()| {
             self.file.write_at(0, &header).map_err(|error| match error.kind {
                 FileErrorKind::NoSpace => LogError::NoSpace(error.text),
-                FileErrorKind::Other => self.fail(error),
+                FileErrorKind::Locked | FileErrorKind::Other => self.fail(error),
             })
         });
         match begun {

@@ -60,7 +60,7 @@ impl From<FileError> for RestoreError {
     fn from(error: FileError) -> Self {
         match error.kind {
             FileErrorKind::NoSpace => Self::NoSpace,
-            FileErrorKind::Other => Self::Store(error),
+            FileErrorKind::Locked | FileErrorKind::Other => Self::Store(error),
         }
     }
 }

@@ -57,7 +57,8 @@ impl StdDirectory {
         let file = open_file(&lock).map_err(failed)?;
         file.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
-                FileError::other(format!("{} is in use by another process", path.display()))
+                let text = format!("{} is in use by another process", path.display());
+                FileError { kind: FileErrorKind::Locked, text }
             }
             TryLockError::Error(error) => failed(error),
         })?;

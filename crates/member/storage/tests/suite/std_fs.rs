@@ -76,6 +76,7 @@ fn a_directory_has_one_owner() {
     let directory = Temporary::new("owner");
     let first = StdDirectory::open(&directory.0).expect("a directory");
     let error = StdDirectory::open(&directory.0).expect_err("the directory is locked");
+    assert_eq!(error.kind, FileErrorKind::Locked);
     assert!(error.text.ends_with("is in use by another process"), "{error}");
     drop(first);
     let again = StdDirectory::open(&directory.0).expect("the lock was released");
