@@ -329,7 +329,8 @@ impl From<RouteWire> for Route {
         match cluster {
             None => Self::Names { from: from_name, to: to_name },
             Some(cluster) => {
-                let (from, to) = (RaftId(from), RaftId(to));
+                let from = RaftId(from);
+                let to = RaftId(to);
                 Self::Members { cluster, from, from_boot, to, to_boot, counter }
             }
         }

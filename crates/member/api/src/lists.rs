@@ -92,7 +92,9 @@ fn check_client_message(
     message: &[u8],
     limits: &RequestLimits,
 ) -> Result<(), (Option<u64>, Error)> {
-    let (mut id, mut requests, mut checked) = (None, 0, check_length(message, limits));
+    let mut id = None;
+    let mut requests = 0;
+    let mut checked = check_length(message, limits);
     let mut visit_request = |tag, value: Value<'_>| {
         requests += 1;
         if checked.is_ok() {
@@ -133,7 +135,8 @@ fn unreadable() -> Error {
 
 /// Counts operations and comparisons, including nested ones; `None` if the message is malformed.
 fn count_ops(txn: &[u8], depth: u32) -> Option<usize> {
-    let (depth, mut count) = (depth.checked_sub(1)?, 0);
+    let depth = depth.checked_sub(1)?;
+    let mut count = 0;
     visit_fields(txn, &mut |tag, item| {
         count += usize::from(matches!(tag, 1..=3));
         if !matches!(tag, 2 | 3) {

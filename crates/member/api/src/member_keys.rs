@@ -87,7 +87,8 @@ impl KeyPair {
     /// another answer.
     #[must_use]
     pub fn relay_proof(&self, other: PublicKey, challenge: u64, serves: bool) -> Option<[u8; 32]> {
-        let (shared, challenge) = (self.shared(other)?, challenge.to_be_bytes());
+        let shared = self.shared(other)?;
+        let challenge = challenge.to_be_bytes();
         Some(digest(&[b"kvorum relay proof 1", &shared, &challenge, &[serves.into()]]))
     }
 }

@@ -330,9 +330,12 @@ mod tests {
         ];
         for (role, link) in roles.into_iter().zip([LinkState::Down, LinkState::Up].iter().cycle()) {
             let peers = vec![PeerReport { name: "2".into(), link: *link }];
-            let (cluster, leader) = (Some(ClusterId(7)), Some("2".into()));
+            let cluster = Some(ClusterId(7));
+            let leader = Some("2".into());
             let name = "1".into();
-            let (last, synced, observers) = (9, 8, vec!["2".into()]);
+            let last = 9;
+            let synced = 8;
+            let observers = vec!["2".into()];
             let report = MemberReport {
                 name,
                 cluster,

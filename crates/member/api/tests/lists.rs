@@ -56,7 +56,8 @@ fn random_txn(seed: &mut u64, depth: u32) -> Vec<u8> {
 #[test]
 fn the_measure_covers_what_the_decoder_allocates() {
     for mut seed in 0..3000 {
-        let (first_seed, mut bytes) = (seed, random_txn(&mut seed, 3));
+        let first_seed = seed;
+        let mut bytes = random_txn(&mut seed, 3);
         let is_damaged = !bytes.is_empty() && next(&mut seed, 2) == 0;
         if is_damaged {
             let at = next(&mut seed, bytes.len() as u64) as usize;

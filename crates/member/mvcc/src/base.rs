@@ -71,7 +71,8 @@ impl Summary {
     /// A copy without leases and counts. They are large, so a snapshot sends them only at its end.
     #[must_use]
     pub fn without_leases(&self) -> Self {
-        let (leases, counts) = (LeaseList::default(), Bytes::new());
+        let leases = LeaseList::default();
+        let counts = Bytes::new();
         Self { leases, counts, applied_state: self.applied_state.clone(), ..*self }
     }
 

@@ -190,7 +190,9 @@ impl Flush {
     /// Writes up to `limit` rows, or about [`STEP_BYTES`]. Returns their number.
     fn write_rows(&mut self, writer: &mut impl BaseWriter, limit: usize) -> Result<usize> {
         let rows = &self.layer.changes.rows(Revision::first(0))[self.rows_written..];
-        let (mut encoded, mut count, mut bytes) = (Vec::new(), 0, 0);
+        let mut encoded = Vec::new();
+        let mut count = 0;
+        let mut bytes = 0;
         for (at, row) in rows.iter().take(limit) {
             if self.layer.omits(&row.key, *at) {
                 // The flush that has failed may have committed this row.
@@ -242,7 +244,8 @@ pub fn purge(writer: &mut impl BaseWriter, summary: &mut Summary, limit: usize) 
     let (target, mut next) = summary.purge_position();
     let end = target.min(summary.revision);
     let max_bytes = PURGED_BYTES_PER_ROW.saturating_mul(limit as u64).max(2 * STEP_BYTES as u64);
-    let (mut rows, mut bytes) = (0, 0);
+    let mut rows = 0;
+    let mut bytes = 0;
     while rows < limit && bytes < max_bytes {
         let Some((at, row)) = writer.row_from(next)?.filter(|(at, _)| at.main <= end) else {
             summary.purge = Purge::through(end, target, next);

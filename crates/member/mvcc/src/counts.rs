@@ -94,7 +94,8 @@ impl Counts {
     /// Encodes the counts for a base to save; empty while some keys are not counted.
     pub(crate) fn encode(&self) -> Bytes {
         let saved = self.buckets.iter().map(|(first, bucket)| {
-            let (first, valid_from) = (first.clone(), bucket.valid_from);
+            let first = first.clone();
+            let valid_from = bucket.valid_from;
             bucket.keys.map(|keys| SavedBucket { first, keys, valid_from })
         });
         let Some(buckets) = saved.collect() else { return Bytes::new() };
@@ -239,7 +240,9 @@ impl Store {
             None => KeyRange::From(first.clone()),
         };
         let max_keys = self.counts.max_keys;
-        let (mut keys, mut last, mut rest) = (0, Bytes::new(), None);
+        let mut keys = 0;
+        let mut last = Bytes::new();
+        let mut rest = None;
         for item in self.keys(&range, self.revision) {
             let (key, version) = item?;
             if (keys == max_keys / 2 || budget.is_spent()) && !last.is_empty() {
@@ -304,7 +307,8 @@ mod tests {
         });
         for range in ranges.chain([KeyRange::From(LOWEST_KEY)]) {
             let live_keys = store.keys(&range, at).filter(|item| matches!(item, Ok((_, Some(_)))));
-            let (mut total, mut remaining) = (0, Some(range.clone()));
+            let mut total = 0;
+            let mut remaining = Some(range.clone());
             while let Some(range) = remaining {
                 let (count, rest) = store.count(range, at, &mut Budget::new(100)).unwrap();
                 (total, remaining) = (total + count, rest);

@@ -71,7 +71,8 @@ impl<K: Ord + Copy, V: Copy> DenseMap<K, V> {
         self.len += 1;
         if chunk.keys.len() >= CHUNK_ENTRIES {
             let half = CHUNK_ENTRIES / 2;
-            let (keys, values) = (chunk.keys.split_off(half), chunk.values.split_off(half));
+            let keys = chunk.keys.split_off(half);
+            let values = chunk.values.split_off(half);
             chunk.shrink();
             self.chunks.insert(index + 1, Chunk { keys, values });
         }
@@ -120,10 +121,8 @@ impl<K: Ord + Copy, V: Copy> FromIterator<(K, V)> for DenseMap<K, V> {
                     map.len += 1;
                 }
                 Some(_) => {
-                    let (mut keys, mut values) = (
-                        Vec::with_capacity(CHUNK_ENTRIES - 1),
-                        Vec::with_capacity(CHUNK_ENTRIES - 1),
-                    );
+                    let mut keys = Vec::with_capacity(CHUNK_ENTRIES - 1);
+                    let mut values = Vec::with_capacity(CHUNK_ENTRIES - 1);
                     keys.push(key);
                     values.push(value);
                     map.chunks.push(Chunk { keys, values });
@@ -149,7 +148,8 @@ mod tests {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             (state >> 33) % below
         };
-        let (mut map, mut model) = (DenseMap::default(), BTreeMap::new());
+        let mut map = DenseMap::default();
+        let mut model = BTreeMap::new();
         // The map grows and shrinks in turn, down to nothing.
         for removals_in_10 in [1, 5, 9, 0, 10, 2] {
             for step in 0..20_000 {

@@ -34,7 +34,8 @@ impl Store {
     /// # Errors
     /// Fails if one of the two is damaged.
     pub fn is_ahead_of(&self, snapshot: &dyn Base) -> Result<bool> {
-        let (revision, summary) = (self.revision(), snapshot.summary());
+        let revision = self.revision();
+        let summary = snapshot.summary();
         for main in (revision - REVISIONS).max(summary.compact_revision).max(0) + 1..=revision {
             for at in (0..CHANGES).map(|sub| Revision { main, sub }) {
                 if self.find_row(at)?.is_none() {

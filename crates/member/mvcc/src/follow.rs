@@ -204,9 +204,11 @@ mod tests {
 
     #[test]
     fn a_row_arrives_in_slices_and_nothing_is_flushed_meanwhile() {
-        let (rows, mut store) = (rows(&source()), Store::new());
+        let rows = rows(&source());
+        let mut store = Store::new();
         let slice = |row: &HistoryRow, from: usize, to| {
-            let (key, bytes) = (row.key.clone(), row.value.slice(from..to));
+            let key = row.key.clone();
+            let bytes = row.value.slice(from..to);
             let slice = api::follow::RowSlice { key, offset: from as u64, bytes };
             FollowRequest { slice: Some(slice.into()), ..<_>::default() }
         };
@@ -230,7 +232,8 @@ mod tests {
 
     #[test]
     fn a_gap_is_filled_from_compacted_history() {
-        let (mut source, mut store) = (source(), Store::new());
+        let mut source = source();
+        let mut store = Store::new();
         store.follow(&part(&rows(&source)[..7], false)).unwrap();
         source.compact(source.revision()).unwrap();
         // Keep only the newest version of each key, as a compacted source would.
@@ -255,7 +258,8 @@ mod tests {
 
     #[test]
     fn an_incomplete_revision_is_dropped_when_following_ends() {
-        let (rows, mut store) = (rows(&source()), Store::new());
+        let rows = rows(&source());
+        let mut store = Store::new();
         store.follow(&part(&rows[..4], true)).unwrap();
         store.follow(&FollowRequest { finished: true, ..<_>::default() }).unwrap();
         store.put(&put("z", "own")).unwrap();

@@ -95,7 +95,8 @@ fn size_of_history(store: &Store) -> Option<HistorySize> {
 
 /// All rows of a base. The last item is an error if they do not add up to its summary.
 pub fn rows_of(base: &dyn Base) -> impl Iterator<Item = Result<HistoryRow>> {
-    let (mut rows, mut missing) = (base.rows(Revision::first(0)), Some(base.summary().bytes));
+    let mut rows = base.rows(Revision::first(0));
+    let mut missing = Some(base.summary().bytes);
     std::iter::from_fn(move || {
         let bytes = missing.take()?;
         let read = |(at, row)| Ok((at, encode::read_row(at, row)?));

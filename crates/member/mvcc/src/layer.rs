@@ -152,7 +152,8 @@ impl Layer {
     /// Frees the memory of up to `count` rows and keys of a flushed layer.
     pub(crate) fn free_flushed(&mut self, count: usize) {
         for _ in 0..count {
-            let (row, key) = (self.rows.pop(), self.keys.pop_last());
+            let row = self.rows.pop();
+            let key = self.keys.pop_last();
             self.attached.pop_last();
             if row.is_none() && key.is_none() {
                 return;

@@ -103,8 +103,10 @@ impl Model {
             kvs.clear();
         }
 
-        let (min_mod, max_mod) = (request.min_mod_revision, request.max_mod_revision);
-        let (min_create, max_create) = (request.min_create_revision, request.max_create_revision);
+        let min_mod = request.min_mod_revision;
+        let max_mod = request.max_mod_revision;
+        let min_create = request.min_create_revision;
+        let max_create = request.max_create_revision;
         kvs.retain(|kv| min_mod == 0 || kv.mod_revision >= min_mod);
         kvs.retain(|kv| max_mod == 0 || kv.mod_revision <= max_mod);
         kvs.retain(|kv| min_create == 0 || kv.create_revision >= min_create);

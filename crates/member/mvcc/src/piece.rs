@@ -41,7 +41,9 @@ pub struct Piece {
 
 /// Reads a piece of about `bytes` bytes, with at least one row if any is left.
 pub fn read_piece(base: &dyn Base, from: Revision, bytes: usize) -> Result<Piece> {
-    let (mut rows, mut size, mut next) = (Vec::new(), 0, None);
+    let mut rows = Vec::new();
+    let mut size = 0;
+    let mut next = None;
     for item in base.rows(from) {
         let (at, row) = item?;
         if !rows.is_empty() && size + row.len() > bytes {
@@ -63,7 +65,8 @@ pub fn read_rows(
     from: Revision,
     limit: usize,
 ) -> Result<(Rows, Option<Revision>)> {
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     for item in base.rows(from) {
         let (at, row) = item?;
         if rows.len() >= limit || bytes >= STEP_BYTES {

@@ -91,7 +91,8 @@ fn search<'a, V>(
     visit: &mut dyn FnMut(&'a RangeEnd, &'a V),
 ) {
     let Some(node) = tree.as_deref().filter(|node| is_far_enough(&node.reach)) else { return };
-    let ((start, end), [earlier, later]) = (&node.interval, &node.children);
+    let (start, end) = &node.interval;
+    let [earlier, later] = &node.children;
     search(earlier, key, is_far_enough, visit);
     if start.as_ref() <= key {
         if is_far_enough(end) {
@@ -108,7 +109,8 @@ fn update<V: Default>(
     change: &mut dyn FnMut(&mut V) -> bool,
 ) -> bool {
     let Some(node) = tree else {
-        let (mut value, reach) = (V::default(), interval.1.clone());
+        let mut value = V::default();
+        let reach = interval.1.clone();
         if change(&mut value) {
             let children = [None, None];
             *tree = Some(Box::new(Node { interval, value, children, height: 1, reach }));
@@ -220,7 +222,8 @@ mod tests {
             changes in prop::collection::vec((key(), range_end()), 1..80),
             looked_up in prop::collection::vec(key(), 10),
         ) {
-            let (mut map, mut naive) = (RangeMap::<Option<KeyRange>>::default(), BTreeSet::new());
+            let mut map = RangeMap::<Option<KeyRange>>::default();
+            let mut naive = BTreeSet::new();
             for (key, range_end) in &changes {
                 // Removes the range if it exists, and adds it otherwise.
                 let range = KeyRange::new(key, range_end);
@@ -252,7 +255,9 @@ mod tests {
             map.update(&KeyRange::From(key("z")), &mut |()| true);
         }
         for (key, expected) in [("c", 0), ("m0000", 1), ("n", 0), ("z0001", 2)] {
-            let (key, compared, mut found) = (key.as_bytes(), Cell::new(0), 0);
+            let key = key.as_bytes();
+            let compared = Cell::new(0);
+            let mut found = 0;
             let is_far_enough = |end: &RangeEnd| {
                 compared.set(compared.get() + 1);
                 end.is_after(key)

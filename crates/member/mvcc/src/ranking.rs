@@ -85,8 +85,8 @@ pub(crate) struct Ranking {
 impl Ranking {
     /// The ranking for a request; `None` if its answer is in the order of the index.
     pub(crate) fn new(request: &RangeRequest, limit: usize) -> Option<Self> {
-        let (target, descends) =
-            (request.sort_target(), request.sort_order() == SortOrder::Descend);
+        let target = request.sort_target();
+        let descends = request.sort_order() == SortOrder::Descend;
         (descends || target != SortTarget::Key).then(|| Self {
             target,
             descends,
@@ -196,7 +196,8 @@ impl Ranking {
             Sift::Up(0) => return Ok(None),
             Sift::Up(child) => ((child - 1) / 2, child, Sift::Up((child - 1) / 2)),
             Sift::Down(parent) => {
-                let (left, right) = (2 * parent + 1, 2 * parent + 2);
+                let left = 2 * parent + 1;
+                let right = 2 * parent + 2;
                 if left >= self.heap.len() {
                     return Ok(None);
                 }

@@ -39,7 +39,8 @@ impl Reclaimable {
                 self.next = at;
                 return Ok(false);
             }
-            let (length, row) = (bytes.len(), encode::read_row(at, bytes)?);
+            let length = bytes.len();
+            let row = encode::read_row(at, bytes)?;
             budget.spend(length);
             let version = KeyVersion::of(at, &row);
             if !version.is_live() {

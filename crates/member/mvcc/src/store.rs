@@ -99,8 +99,8 @@ impl Store {
     /// Opens a store on an existing base: after a restart, or from a snapshot.
     pub fn with_base(base: SharedBase) -> Self {
         let Summary { revision, compact_revision, .. } = *base.summary();
-        let (leases, lease_keys) =
-            (base.summary().leases.iter().collect(), base.summary().leases.to_keys());
+        let leases = base.summary().leases.iter().collect();
+        let lease_keys = base.summary().leases.to_keys();
         let counts = Counts::decode(&base.summary().counts);
         let base = Some(base);
         Self { base, revision, compact_revision, leases, lease_keys, counts, ..Self::new() }

@@ -115,7 +115,8 @@ pub fn sweep(writer: &mut impl SweepWriter, summary: &mut Summary, limit: usize)
 
     let rows = usize::try_from(rows).unwrap_or(limit);
     let obsolete = oldest_obsolete(writer, from, end, target, rows.saturating_add(1))?;
-    let (mut removed, mut bytes) = (Vec::new(), RowBytes::default());
+    let mut removed = Vec::new();
+    let mut bytes = RowBytes::default();
     for chunk in obsolete[..rows.min(obsolete.len())].chunks((limit / CHUNKS).max(2)) {
         remove_rows(writer, chunk, &mut bytes)?;
         removed.extend(chunk.iter().map(|obsolete| obsolete.version.at));
@@ -154,7 +155,8 @@ fn oldest_obsolete(
             found.truncate(count);
         }
     };
-    let (mut last_key, mut kept) = (Vec::new(), None);
+    let mut last_key = Vec::new();
+    let mut kept = None;
     writer.scan_versions(|key, version| {
         if key != last_key {
             key.clone_into(&mut last_key);

@@ -202,7 +202,8 @@ impl Deletion {
         answer: &mut AnswerSize,
     ) -> Result<Option<DeleteRangeResponse>> {
         self.prev_kv &= !answer.is_dropped;
-        let (mut deleted, mut rest) = (Vec::new(), None);
+        let mut deleted = Vec::new();
+        let mut rest = None;
         let needs_rows = self.prev_kv || !store.lease_keys.is_empty();
         for item in store.keys(&self.range, i64::MAX) {
             let (key, version) = item?;

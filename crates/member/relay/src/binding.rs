@@ -134,7 +134,8 @@ impl Room {
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
         if hosted.len() > limits::VOTERS {
-            let (count, max) = (hosted.len(), limits::VOTERS);
+            let count = hosted.len();
+            let max = limits::VOTERS;
             let reason = format!("a page that runs {count} members; a cluster has {max} at most");
             return Err(Refusal::malformed(reason));
         }

@@ -199,7 +199,8 @@ impl Room {
     }
 
     fn no_member_error(&self) -> Error {
-        let (name, page) = (&self.name, &self.page);
+        let name = &self.name;
+        let page = &self.page;
         if self.members.values().any(|member| member.identity.formed.is_some()) {
             return Error::Unavailable(format!(
                 "no member of cluster {name:?} whose key is known here is connected. If the \
@@ -236,7 +237,8 @@ impl Room {
         if body.first() == Some(&RESPONSE) {
             open.state = open.state.after_response();
         }
-        let (console, session) = (open.console, open.number);
+        let console = open.console;
+        let session = open.number;
         out.send(console, &Frame::Server { session, body });
         if body.first() == Some(&LOST) {
             self.end_session(console, session);

@@ -49,7 +49,8 @@ fn measure(directory: &Path) -> Outcome<()> {
     raw.write_all_at(&vec![0; ROUNDS * frame], 0)?;
     raw.sync_all()?;
     let bytes = vec![7; frame];
-    let (mut raw_times, mut log_times) = (Vec::new(), Vec::new());
+    let mut raw_times = Vec::new();
+    let mut log_times = Vec::new();
     for round in 0..ROUNDS {
         let started = Instant::now();
         raw.write_all_at(&bytes, (round * frame) as u64)?;
@@ -84,7 +85,8 @@ fn measure(directory: &Path) -> Outcome<()> {
     drop(log);
     let started = Instant::now();
     let (_, recovered) = Log::open(StdDirectory::open(&path)?, LogOptions::new(1, RESERVE))?;
-    let (entries, elapsed) = (recovered.entries.len(), started.elapsed());
+    let entries = recovered.entries.len();
+    let elapsed = started.elapsed();
     println!("recovery of {entries} batches in {segments} segments: {elapsed:.2?}");
     Ok(())
 }

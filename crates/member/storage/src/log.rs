@@ -524,7 +524,8 @@ impl<D: Directory> Log<D> {
         // Sync first, because the new segment's header states that all earlier batches are synced.
         self.sync_file()?;
         let (header, tail) = self.tail.next_segment();
-        let (number, first) = (self.number() + 1, tail.next());
+        let number = self.number() + 1;
+        let first = tail.next();
         let old = std::mem::replace(&mut self.file, file);
         let old_reserved = std::mem::replace(&mut self.reserved, 0);
         if let Some(length) = length

@@ -305,7 +305,8 @@ pub fn begin_log<D: Directory>(
 /// Divides the log's records into batches. Records after the last entry are in the same batch as
 /// that entry.
 fn batches(records: Vec<Record>) -> Vec<Vec<Record>> {
-    let (mut batches, mut bytes) = (vec![Vec::new()], 0);
+    let mut batches = vec![Vec::new()];
+    let mut bytes = 0;
     for record in records {
         if bytes >= BATCH_BYTES && matches!(record, Record::Append { .. }) {
             batches.push(Vec::new());

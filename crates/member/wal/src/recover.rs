@@ -146,7 +146,8 @@ pub fn recover<E>(
         recovered.segments.push(Segment { first: segment_header.0.first_batch, highest });
         match headers.get(segment + 1) {
             Some((next, _)) if next.first_batch > tail.next => {
-                let (number, later) = (tail.next, next.first_batch);
+                let number = tail.next;
+                let later = next.first_batch;
                 let why = Refusal::Damaged { number, damage, later, later_at: 0 };
                 return Err(Refused { segment, at: tail.position, why }.into());
             }
@@ -154,7 +155,8 @@ pub fn recover<E>(
             None => {
                 let next = reader.get(tail.position, SEGMENT_HEADER_BYTES);
                 if *next.map_err(RecoverError::Read)? == tail.next_segment().0 {
-                    let (at, why) = (tail.position, Refusal::Continued);
+                    let at = tail.position;
+                    let why = Refusal::Continued;
                     return Err(Refused { segment, at, why }.into());
                 }
                 let tail_scan =
@@ -215,7 +217,8 @@ pub fn fuzz_recover(segments: &[&[u8]]) {
     let Some(tail) = tail else { return };
     let last = recovered.segments.len() - 1;
     assert!(tail.position <= segments[last].len() as u64);
-    let (first, last) = (recovered.entries.first(), recovered.entries.last());
+    let first = recovered.entries.first();
+    let last = recovered.entries.last();
     assert!(first.is_none_or(|(first, _)| *first == tail.first_index()));
     assert!(last.is_none_or(|(last, _)| *last == tail.last_index()));
 }
@@ -293,7 +296,8 @@ impl Replay<'_> {
         // Expect all entries from index 1 on, until a `Cut` record raises the first index.
         let mut indexes = Indexes { first: header.next_index.min(1), next: header.next_index };
         if let Some(last_tail) = last_tail {
-            let (found, expected) = (header.first_batch, last_tail.next);
+            let found = header.first_batch;
+            let expected = last_tail.next;
             let same = header.log_id == last_tail.log_id
                 && header.previous == last_tail.previous
                 && header.next_index == last_tail.indexes.next;

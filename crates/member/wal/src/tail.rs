@@ -153,7 +153,8 @@ impl Tail {
                 Record::Reset { index } => (*index, indexes.reset(*index)),
                 Record::Set { .. } => continue,
             };
-            let (first, last) = (indexes.first, indexes.last());
+            let first = indexes.first;
+            let last = indexes.last();
             indexes = after.ok_or(BatchError::Index { index, first, last })?;
         }
         Ok(indexes)

@@ -210,9 +210,11 @@ impl Session {
     #[must_use]
     pub fn open(&self, nonce: u64, context: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
         let associated = associated(nonce, sealed.len(), context);
-        let (mut plain, mut length) = (vec![0; sealed.len()], 0);
+        let mut plain = vec![0; sealed.len()];
+        let mut length = 0;
         for (index, message) in (0..).zip(sealed.chunks(MESSAGE_BYTES)) {
-            let (nonce, rest) = (nonce.checked_add(index)?, &mut plain[length..]);
+            let nonce = nonce.checked_add(index)?;
+            let rest = &mut plain[length..];
             let read = self.0.read_message_with_additional_data(nonce, &associated, message, rest);
             length += read.ok()?;
         }

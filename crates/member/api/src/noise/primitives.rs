@@ -37,7 +37,8 @@ impl CryptoResolver for Primitives {
     }
 
     fn resolve_dh(&self, _: &DHChoice) -> Option<Box<dyn Dh>> {
-        let (private, public) = (self.keys.own.private(), self.keys.own.public());
+        let private = self.keys.own.private();
+        let public = self.keys.own.public();
         Some(Box::new(X25519 { keys: self.keys.clone(), ephemeral: None, private, public }))
     }
 

@@ -22,7 +22,8 @@ fn sessions(seed: u64) -> (Session, Session) {
 
 #[test]
 fn the_other_side_may_be_any_implementation_of_the_protocol() {
-    let (private, remote) = (pair("b").private(), pair("a").public());
+    let private = pair("b").private();
+    let remote = pair("a").public();
     let protocol = "Noise_KK_25519_ChaChaPoly_SHA256".parse().expect("a protocol");
     let entropy = Entropy::seeded(1);
     let random = Primitives { keys: keys("c", "d"), entropy: entropy.clone() };
@@ -73,10 +74,12 @@ fn a_forged_response_does_not_use_up_a_handshake() {
 
 #[test]
 fn bytes_of_any_length_open_only_whole_and_in_their_session() {
-    let ((sender, receiver), (_, other)) = (sessions(1), sessions(2));
+    let (sender, receiver) = sessions(1);
+    let (_, other) = sessions(2);
     let part = MESSAGE_BYTES - TAG_BYTES;
     for length in [0, 1, part - 1, part, part + 1, 2 * part, 2 * part + 5] {
-        let (plain, mut nonce) = (vec![7; length], 10);
+        let plain = vec![7; length];
+        let mut nonce = 10;
         let sealed = sender.seal(&mut nonce, b"route", &plain);
         assert_eq!(nonce, 10 + length.div_ceil(part).max(1) as u64);
         assert_eq!(receiver.open(10, b"route", &sealed), Some(plain), "{length}");
@@ -97,7 +100,8 @@ fn bytes_of_any_length_open_only_whole_and_in_their_session() {
 #[test]
 fn an_ordered_session_opens_each_frame_once_and_in_order() {
     let (sender, receiver) = sessions(1);
-    let (mut sender, mut receiver) = (OrderedSession::new(sender), OrderedSession::new(receiver));
+    let mut sender = OrderedSession::new(sender);
+    let mut receiver = OrderedSession::new(receiver);
     let first = sender.seal(b"first");
     sender.skip_nonces(&Entropy::seeded(3));
     let second = sender.seal(b"second");

@@ -209,7 +209,8 @@ impl World {
         let revision = self.revision();
         if self.member.as_ref().is_none_or(|member| member.session < session) {
             let applied = (revision - self.behind as i64).max(1);
-            let (watches, in_flight) = (BTreeMap::new(), VecDeque::new());
+            let watches = BTreeMap::new();
+            let in_flight = VecDeque::new();
             self.member = Some(Member { session, applied, watches, in_flight });
         }
         let Some(member) = self.member.as_mut().filter(|member| member.session == session) else {

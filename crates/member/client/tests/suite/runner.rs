@@ -154,7 +154,8 @@ impl goldenscript::Runner for Runner {
                 writeln!(text, "stream {}", stream.0)?;
             }
             Command::Create { stream, key, fragment } => {
-                let (key, fragment) = (Bytes::from(key.clone()), *fragment);
+                let key = Bytes::from(key.clone());
+                let fragment = *fragment;
                 let create = WatchCreateRequest { key, fragment, ..Default::default() };
                 self.client.send_on(StreamId(*stream), WatchRequest::Create(create).into());
             }
@@ -164,7 +165,8 @@ impl goldenscript::Runner for Runner {
                 None => writeln!(text, "none")?,
             },
             Command::Garbage { session } => {
-                let (session, body) = (*session, &[9][..]);
+                let session = *session;
+                let body = &[9][..];
                 self.client.handle(self.now, Input::Message { session, body });
             }
             message => self.message(message)?,
@@ -306,7 +308,8 @@ fn show_message(message: &ClientMessage) -> String {
             other => format!("{id} {other:?}"),
         },
         ClientMessage::Watch(WatchCall { request: WatchRequest::Create(create), .. }) => {
-            let (key, rev) = (text(&create.key), create.start_revision);
+            let key = text(&create.key);
+            let rev = create.start_revision;
             format!("create watch {} of {key} from {rev}", create.watch_id)
         }
         ClientMessage::Watch(WatchCall { request: WatchRequest::Cancel(cancel), .. }) => {

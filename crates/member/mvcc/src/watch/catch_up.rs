@@ -171,7 +171,8 @@ impl Watchers {
         }
         let session = &self.sessions[&key.0];
         let watch = (&session.watches[&key.1], session.held);
-        let (newest, window) = (self.synced_revision, self.catch_up.window.as_ref());
+        let newest = self.synced_revision;
+        let window = self.catch_up.window.as_ref();
         let rows = budget.keys();
         let answer =
             reader.read(&History { store, newest, window }, watch, &self.limits, budget)?;

@@ -64,7 +64,8 @@ impl Watchers {
     fn collect(&self, store: &Store, first: i64) -> Result<Round> {
         let mut round = Round::default();
         let batches = &mut round.batches;
-        let (mut sent, mut bytes) = (0, 0usize);
+        let mut sent = 0;
+        let mut bytes = 0usize;
         for item in store.rows(Revision::first(first), store.revision()) {
             let (at, row) = item?;
             if round.work >= self.limits.live_events || bytes > self.limits.revision_bytes {

@@ -211,7 +211,8 @@ impl Watchers {
     /// event since the last call. The caller decides how often (etcd: every ten minutes).
     pub fn notify_progress(&mut self, store: &Store) -> Result<()> {
         self.changed(store)?;
-        let (revision, all_sent) = (store.revision(), self.unmatched.is_none());
+        let revision = store.revision();
+        let all_sent = self.unmatched.is_none();
         for (session, state) in &mut self.sessions {
             for (id, watch) in &mut state.watches {
                 let due = all_sent
@@ -251,7 +252,8 @@ impl Watchers {
 
     /// Takes messages from the queue, up to about `step_bytes`.
     fn take_messages(&mut self) -> Vec<(u64, WatchResponse)> {
-        let (mut messages, mut bytes) = (Vec::new(), 0);
+        let mut messages = Vec::new();
+        let mut bytes = 0;
         while bytes < self.limits.step_bytes
             && let Some((session, response)) = self.queue.pop_front()
         {

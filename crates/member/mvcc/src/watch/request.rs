@@ -57,7 +57,8 @@ impl Watchers {
     ) -> Result<i64> {
         let range = range(request)?;
         // The limit is for the whole member, and a single session may use all of it.
-        let (max, full) = (self.limits.watches, self.count >= self.limits.watches);
+        let max = self.limits.watches;
+        let full = self.count >= self.limits.watches;
         let state = self.sessions.entry(session).or_default();
         let id = state.free_id(request.watch_id)?;
         if full {

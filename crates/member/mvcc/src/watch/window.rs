@@ -43,7 +43,8 @@ pub(super) struct Window {
 impl Window {
     /// An empty window that begins at a revision.
     pub(super) fn at(first: i64) -> Self {
-        let (rows, next) = (Layer::default(), Revision::first(first));
+        let rows = Layer::default();
+        let next = Revision::first(first);
         Self { rows, first, next, last: None, watches: 0, counted_to: first }
     }
 

@@ -55,11 +55,13 @@ fn kept(changes: &BTreeSet<Change>, target: i64) -> BTreeSet<Change> {
 /// Runs the purge to its end, in steps of `limit`. Each bit of `sweeps` makes a step a sweep.
 fn purge(worker: &mut MemWorker, store: &mut Store, limit: usize, mut sweeps: u8) {
     let state = |store: &Store| store.base().unwrap().summary().purge;
-    let (mut before, mut state_before) = (changes(store), state(store));
+    let mut before = changes(store);
+    let mut state_before = state(store);
     let expected = kept(&before, store.compact_revision());
     while if sweeps % 2 == 1 { worker.sweep(store, limit) } else { worker.purge(store, limit) } {
         sweeps = sweeps.rotate_right(1);
-        let (now, state) = (changes(store), state(store));
+        let now = changes(store);
+        let state = state(store);
         assert!(state != state_before, "a snapshot must notice that rows are gone");
         assert!(before.len() - now.len() <= 2 * limit, "the step is too large");
         assert_eq!(kept(&now, state.target), expected, "a key is lost, or has returned");
@@ -84,7 +86,8 @@ proptest! {
         parts in [writes(), writes(), writes()], back in 0..10_i64, limit in 1..50_usize,
     ) {
         let [usual, refrozen] = [false, true].map(|refreezes| {
-            let (mut store, mut worker) = (Store::new(), MemWorker::default());
+            let mut store = Store::new();
+            let mut worker = MemWorker::default();
             for (number, part) in parts.iter().enumerate() {
                 part.iter().for_each(|(key, bytes)| write(&mut store, key, *bytes));
                 let _ = store.compact(store.revision() - back);
@@ -107,7 +110,8 @@ proptest! {
         rounds in prop::collection::vec((writes(), 0..10_i64, 1..50_usize), 1..4),
         sweeps in prop_oneof![Just(0), Just(u8::MAX), any::<u8>()],
     ) {
-        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
         for (writes, back, limit) in rounds {
             for (key, bytes) in writes {
                 write(&mut store, key, bytes);
@@ -125,7 +129,8 @@ proptest! {
 #[test]
 fn only_a_large_row_takes_the_later_versions_of_its_key_along() {
     for (bytes, left) in [(1, [5, 6, 7, 8, 9]), (LARGE_BYTES, [3, 5, 7, 8, 9])] {
-        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
         for key in KEYS[..2].iter().cycle().take(8) {
             write(&mut store, key, Some(bytes));
         }
@@ -138,7 +143,8 @@ fn only_a_large_row_takes_the_later_versions_of_its_key_along() {
 
 /// A store whose keys were put in this many rounds, and that is compacted and flushed.
 fn compacted(rounds: usize, bytes: usize) -> (Store, MemWorker) {
-    let (mut store, mut worker) = (Store::new(), MemWorker::default());
+    let mut store = Store::new();
+    let mut worker = MemWorker::default();
     for key in KEYS.iter().cycle().take(rounds * KEYS.len()) {
         write(&mut store, key, Some(bytes));
     }
@@ -159,7 +165,8 @@ fn a_sweep_is_limited_in_rows_and_in_bytes() {
 #[test]
 fn a_sweep_skips_live_rows_unless_the_index_is_too_large_for_its_window() {
     for (keys, is_done) in [(160, true), (161, false)] {
-        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
         for key in 0..keys {
             store.put(&PutRequest { key: key.to_string().into(), ..<_>::default() }).unwrap();
         }
@@ -172,9 +179,11 @@ fn a_sweep_skips_live_rows_unless_the_index_is_too_large_for_its_window() {
 
 #[test]
 fn a_sweep_ends_once_it_has_rewritten_a_megabyte_of_remaining_rows() {
-    let (mut store, mut worker) = (Store::new(), MemWorker::default());
+    let mut store = Store::new();
+    let mut worker = MemWorker::default();
     for number in 0..2000 {
-        let (key, value) = (format!("stays {number}").into(), vec![0; 1500].into());
+        let key = format!("stays {number}").into();
+        let value = vec![0; 1500].into();
         store.put(&PutRequest { key, value, ..<_>::default() }).unwrap();
         write(&mut store, KEYS[0], Some(1));
     }

@@ -189,7 +189,9 @@ proptest! {
         start_turn in 0..40_usize,
         rows in 1..6_usize,
     ) {
-        let (mut store, mut worker, mut hashing) = (Store::new(), MemWorker::default(), None);
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
+        let mut hashing = None;
         let mut hashed_revision = 0;
         for (turn, action) in actions.iter().enumerate() {
             match action {
@@ -249,7 +251,8 @@ proptest! {
         request in requests::range(),
         slice in 1..4_usize,
     ) {
-        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
         before.iter().for_each(|action| apply(action, &mut store, &mut worker));
         let expected = store.range(&request);
         let Ok(mut cursor) = RangeCursor::new(&store, request) else {
@@ -274,7 +277,8 @@ proptest! {
         ranges in prop::collection::vec(requests::range(), 0..4),
         slice in 1..4_usize,
     ) {
-        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
         before.iter().for_each(|action| apply(action, &mut store, &mut worker));
         let success = ranges.into_iter().map(RequestOp::Range).collect();
         let txn = TxnRequest { success, ..TxnRequest::default() };
@@ -303,7 +307,8 @@ proptest! {
         ],
         slice in 1..4_usize,
     ) {
-        let (mut store, mut worker) = (Store::new(), MemWorker::default());
+        let mut store = Store::new();
+        let mut worker = MemWorker::default();
         before.iter().for_each(|action| apply(action, &mut store, &mut worker));
         let _ = store.compact(compact);
         let mut twin = store.clone();
@@ -318,7 +323,9 @@ proptest! {
             }
             other => unreachable!("{other:?}"),
         };
-        let (revision, state, hash) = (store.revision(), all_keys(&store), store.hash(0));
+        let revision = store.revision();
+        let state = all_keys(&store);
+        let hash = store.hash(0);
         let mut meanwhile = meanwhile.iter();
         let answer = write_in_slices(&mut store, write_txn, slice, |store| {
             meanwhile.next().into_iter().for_each(|base_op| base_op.apply(&mut worker, store));
@@ -370,7 +377,8 @@ fn a_transaction_restarts_after_a_compaction() {
 fn completes_within(keys: usize) -> bool {
     let mut store = Store::new();
     let put = |store: &mut Store, key: &'static str, value: &'static str| {
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
+        let value = value.into();
         store.put(&PutRequest { key, value, ..PutRequest::default() }).unwrap();
     };
     put(&mut store, "a", "1");
@@ -398,9 +406,11 @@ fn completes_within(keys: usize) -> bool {
 /// A read at an explicit revision is refused if that revision is compacted meanwhile.
 #[test]
 fn a_transaction_at_a_compacted_revision_is_refused() {
-    let (mut store, mut worker) = (Store::new(), MemWorker::default());
+    let mut store = Store::new();
+    let mut worker = MemWorker::default();
     for value in ["1", "2", "3"] {
-        let (key, value) = ("a".into(), value.into());
+        let key = "a".into();
+        let value = value.into();
         store.put(&PutRequest { key, value, ..PutRequest::default() }).unwrap();
     }
     let get = |revision| {

@@ -245,7 +245,9 @@ impl World {
     fn new(events: usize, rows: usize) -> Self {
         let store = Store::new();
         let watchers = Watchers::with_step_limits(&store, events, rows);
-        let (worker, model, clients) = (MemWorker::default(), Model::default(), Clients::default());
+        let worker = MemWorker::default();
+        let model = Model::default();
+        let clients = Clients::default();
         Self { store, worker, watchers, model, clients }
     }
 

@@ -21,8 +21,10 @@ fn put(key: impl Into<Bytes>, value: impl Into<Bytes>) -> PutRequest {
 }
 
 fn sorted(target: SortTarget, order: SortOrder, limit: i64) -> RangeRequest {
-    let (key, range_end) = ("k".into(), "l".into());
-    let (sort_target, sort_order) = (target.into(), order.into());
+    let key = "k".into();
+    let range_end = "l".into();
+    let sort_target = target.into();
+    let sort_order = order.into();
     RangeRequest { key, range_end, sort_target, sort_order, limit, ..RangeRequest::default() }
 }
 
@@ -170,7 +172,8 @@ fn check_alone(store: &Store, request: &RangeRequest, answer: &RangeResponse, ke
 fn check_in_transactions(store: &Store, range: &RangeRequest, answer: &RangeResponse, keys: usize) {
     let twice = vec![ResponseOp::Range(answer.clone()); 2];
     let mut txn = TxnRequest { success: vec![range.clone().into(); 2], ..TxnRequest::default() };
-    let (exact, less) = (2 * size(answer), (2 * size(answer)).saturating_sub(1));
+    let exact = 2 * size(answer);
+    let less = (2 * size(answer)).saturating_sub(1);
     for max_bytes in [exact, less] {
         let mut cursor = TxnCursor::new(store, txn.clone()).with_answer_limit(max_bytes);
         let responses = run(keys, |budget| cursor.step(store, budget)).0.map(|txn| txn.responses);

@@ -34,7 +34,8 @@ impl World {
     }
 
     fn watch(&mut self, session: usize, services: std::ops::Range<usize>, start_revision: i64) {
-        let (key, range_end) = (name(services.start).into(), name(services.end).into());
+        let key = name(services.start).into();
+        let range_end = name(services.end).into();
         let create = WatchCreateRequest { key, range_end, start_revision, ..<_>::default() };
         self.request(session, create.into());
     }
@@ -48,7 +49,8 @@ impl World {
     }
 
     fn delete_all(&mut self) {
-        let (key, range_end) = (Bytes::from_static(b"s"), Bytes::from_static(b"t"));
+        let key = Bytes::from_static(b"s");
+        let range_end = Bytes::from_static(b"t");
         self.store.delete_range(&DeleteRangeRequest { key, range_end, prev_kv: false }).unwrap();
     }
 
@@ -165,7 +167,9 @@ fn a_put_costs_each_watch_of_its_key_the_same() {
 fn a_watch_does_not_continue_the_turn_of_an_ended_one_with_its_id() {
     let mut world = World::new(50);
     world.delete_all();
-    let (key, range_end, start_revision) = ("s".into(), "t".into(), world.store.revision());
+    let key = "s".into();
+    let range_end = "t".into();
+    let start_revision = world.store.revision();
     let all = WatchCreateRequest { key, range_end, start_revision, watch_id: 7, ..<_>::default() };
     world.request(0, all.clone().into());
     assert!(world.step());

@@ -20,7 +20,8 @@ fn a_write_is_applied_even_if_its_answer_is_too_large() {
     for n in 0..100 {
         full.put(&PutRequest { value: vec![0; 1000].into(), ..put(&format!("k{n}")) }).unwrap();
     }
-    let (key, range_end) = (Bytes::from_static(b"k"), Bytes::from_static(b"l"));
+    let key = Bytes::from_static(b"k");
+    let range_end = Bytes::from_static(b"l");
     let read =
         api::kv::RangeRequest { key: key.clone(), range_end: range_end.clone(), ..<_>::default() };
     let replace = |n| RequestOp::from(PutRequest { prev_kv: true, ..put(&format!("k{n}")) });
@@ -34,7 +35,8 @@ fn a_write_is_applied_even_if_its_answer_is_too_large() {
         let mut unlimited = full.clone();
         unlimited.txn(&txn).unwrap();
         for (max_bytes, is_answered) in [(50_000, false), (200_000, true)] {
-            let (mut store, mut write) = (full.clone(), WriteTxn::txn(&full, txn.clone()));
+            let mut store = full.clone();
+            let mut write = WriteTxn::txn(&full, txn.clone());
             write.limit_answer(max_bytes);
             let mut step = || write.step(&mut store, &mut Budget::new(10)).transpose();
             let answer = std::iter::repeat_with(&mut step).flatten().next().unwrap();
@@ -101,7 +103,8 @@ fn drain(watchers: &mut Watchers, store: &Store) -> Vec<WatchResponse> {
 fn a_change_for_many_watches_is_delivered_in_slices() {
     let mut store = Store::new();
     let mut watchers = Watchers::with_step_limits(&store, 10, 10);
-    let (key, range_end) = (Bytes::from_static(b"a"), Bytes::from_static(b"z"));
+    let key = Bytes::from_static(b"a");
+    let range_end = Bytes::from_static(b"z");
     let create = WatchRequest::Create(WatchCreateRequest { key, range_end, ..Default::default() });
     for session in 0..100 {
         watchers.request(&store, session, &create).unwrap();
@@ -132,7 +135,8 @@ fn store_with_keys(keys: i64) -> (Store, Watchers) {
 
 /// Deletes all keys under `load/` in one revision.
 fn delete_keys(store: &mut Store, keys: i64) {
-    let (key, range_end) = ("load/".into(), "load0".into());
+    let key = "load/".into();
+    let range_end = "load0".into();
     let delete = DeleteRangeRequest { key, range_end, ..Default::default() };
     assert_eq!(store.delete_range(&delete).unwrap().deleted, keys);
 }
@@ -140,17 +144,20 @@ fn delete_keys(store: &mut Store, keys: i64) {
 /// A large deletion is scanned once for all watches, not once for each watch.
 #[test]
 fn a_large_change_costs_nothing_to_other_watches() {
-    let (watches, keys) = (500, 1000);
+    let watches = 500;
+    let keys = 1000;
     let (mut store, mut watchers) = store_with_keys(keys);
     for session in 0..watches {
-        let (key, range_end) = (format!("app/{session}/").into(), format!("app/{session}0").into());
+        let key = format!("app/{session}/").into();
+        let range_end = format!("app/{session}0").into();
         let create = WatchCreateRequest { key, range_end, ..Default::default() };
         watchers.request(&store, session, &WatchRequest::Create(create)).unwrap();
     }
     assert_eq!(watchers.step(&store).unwrap().messages.len(), watches as usize);
     delete_keys(&mut store, keys);
     store.put(&put("app/7/")).unwrap();
-    let (mut steps, mut received) = (1, 0);
+    let mut steps = 1;
+    let mut received = 0;
     loop {
         let step = watchers.step(&store).unwrap();
         received += step.messages.len();
@@ -164,7 +171,8 @@ fn a_large_change_costs_nothing_to_other_watches() {
 }
 
 fn watch(watchers: &mut Watchers, store: &Store, session: u64, start_revision: i64) {
-    let (key, range_end) = (Bytes::from_static(b"load/"), Bytes::from_static(b"load0"));
+    let key = Bytes::from_static(b"load/");
+    let range_end = Bytes::from_static(b"load0");
     let create = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
     watchers.request(store, session, &WatchRequest::Create(create)).unwrap();
     assert_eq!(watchers.step(store).unwrap().messages.len(), 1);
@@ -176,7 +184,8 @@ fn drain_and_measure(
     store: &Store,
     measure: fn(&WatchResponse) -> usize,
 ) -> [usize; 2] {
-    let (mut peak, mut total) = (0, 0);
+    let mut peak = 0;
+    let mut total = 0;
     loop {
         let step = watchers.step(store).unwrap();
         let sum: usize = step.messages.iter().map(|(_, response)| measure(response)).sum();
@@ -190,7 +199,8 @@ fn drain_and_measure(
 /// A change of many keys is delivered to many watches one after another.
 #[test]
 fn a_large_change_for_many_watches_is_delivered_in_slices() {
-    let (watches, keys) = (50, 90);
+    let watches = 50;
+    let keys = 90;
     let (mut store, mut watchers) = store_with_keys(keys);
     for session in 0..watches {
         watch(&mut watchers, &store, session, 0);
@@ -207,12 +217,14 @@ fn a_large_change_is_delivered_in_fragments() {
     const KEYS: i64 = 70_000;
     let (mut store, _) = store_with_keys(KEYS);
     let mut watchers = Watchers::new(&store);
-    let (key, range_end) = ("load/".into(), "load0".into());
+    let key = "load/".into();
+    let range_end = "load0".into();
     let create = WatchCreateRequest { key, range_end, fragment: true, ..Default::default() };
     watchers.request(&store, 0, &WatchRequest::Create(create)).unwrap();
     assert_eq!(watchers.step(&store).unwrap().messages.len(), 1);
     delete_keys(&mut store, KEYS);
-    let (mut received, mut fragments) = (0, 0);
+    let mut received = 0;
+    let mut fragments = 0;
     loop {
         let step = watchers.step(&store).unwrap();
         assert!(step.messages.len() <= 1, "{} at once", step.messages.len());
@@ -235,7 +247,8 @@ fn history_is_read_in_slices_of_bytes() {
     const VALUE: usize = 100_000;
     let mut store = Store::new();
     for n in 0..10 {
-        let (key, value) = (format!("load/{n}").into(), vec![7; VALUE].into());
+        let key = format!("load/{n}").into();
+        let value = vec![7; VALUE].into();
         store.put(&PutRequest { key, value, ..PutRequest::default() }).unwrap();
     }
     let mut watchers = Watchers::new(&store);
@@ -258,7 +271,8 @@ fn a_scan_without_matches_is_done_in_slices() {
     let absent = |n: usize| Bytes::from(format!("absent/{n}"));
     let compare = |n| Compare::new(absent(n), CompareResult::Equal, TargetUnion::Version(0));
     let delete = |n| {
-        let (key, range_end) = (absent(n), Bytes::new());
+        let key = absent(n);
+        let range_end = Bytes::new();
         RequestOp::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
     };
     let compares = TxnRequest { compare: (0..100).map(compare).collect(), ..Default::default() };
@@ -318,7 +332,8 @@ fn requests_above_the_defaults_are_detected_exactly() {
         Request::Put(PutRequest { value, ..put("k") })
     };
     let overhead = check::request_bytes(&put(limits::REQUEST_BYTES)) - limits::REQUEST_BYTES;
-    let (largest, defaults) = (limits::REQUEST_BYTES - overhead, RequestLimits::DEFAULT);
+    let largest = limits::REQUEST_BYTES - overhead;
+    let defaults = RequestLimits::DEFAULT;
     assert!(!check::is_beyond_defaults(&put(largest)));
     assert_eq!(check::request(&put(largest), &defaults), Ok(()));
     assert!(check::is_beyond_defaults(&put(largest + 1)));

@@ -44,7 +44,8 @@ impl Grants {
 
     /// Whether the permissions of a user together contain all keys of `wanted`.
     pub(super) fn cover(&self, user: usize, access: PermissionType, wanted: &KeyRange) -> bool {
-        let (own, side) = (&self.roles_of_users[user], usize::from(access != PermissionType::Read));
+        let own = &self.roles_of_users[user];
+        let side = usize::from(access != PermissionType::Read);
         let (mut next, end) = wanted.interval();
         loop {
             let mut furthest = None;
@@ -123,7 +124,8 @@ mod tests {
                 let roles = roles.iter().rev().map(|role| role.name.clone()).collect();
                 User { roles, ..User::default() }
             });
-            let (grants, (key, end)) = (Grants::new(&users, &roles), keys(wanted));
+            let grants = Grants::new(&users, &roles);
+            let (key, end) = keys(wanted);
             for user in 0..2 {
                 let may = |access| grants.cover(user, access, &KeyRange::new(&key, &end));
                 assert_eq!(may(PermissionType::Read), covered, "{wanted} in {allowed}");

@@ -87,7 +87,8 @@ impl Hashing {
             }
         }
         let hash: Vec<u8> = words.iter().flat_map(|word| word.to_be_bytes()).collect();
-        let (salt, hash) = (BASE64.encode(self.salt), BASE64.encode(&hash[..HASH_BYTES]));
+        let salt = BASE64.encode(self.salt);
+        let hash = BASE64.encode(&hash[..HASH_BYTES]);
         format!("$2a${:02}${salt}{hash}", self.cost)
     }
 }

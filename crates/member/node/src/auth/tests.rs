@@ -131,7 +131,8 @@ fn requests_without_a_login_are_refused() {
         RangePartRequest { range: get("a") }.into(),
         TxnRequest::default().into(),
     ];
-    let (anonymous, ann) = (AuthInfo::default(), ann(&users));
+    let anonymous = AuthInfo::default();
+    let ann = ann(&users);
     for request in login.iter().chain(&root).chain(&keys) {
         assert_eq!(users.check(&anonymous, request), Err(Error::UserEmpty), "{request:?}");
     }
@@ -149,7 +150,8 @@ fn requests_without_a_login_are_refused() {
 fn a_range_without_an_end_is_not_a_single_key() {
     let users = users();
     let check = |end: &'static [u8]| {
-        let (auth, end) = (ann(&users), Bytes::from_static(end));
+        let auth = ann(&users);
+        let end = Bytes::from_static(end);
         users.check_keys(&auth, PermissionType::Read, &"a".into(), &end)
     };
     assert_eq!((check(b""), check(b"c"), check(b"\0")), (Ok(()), Ok(()), DENIED));
@@ -170,7 +172,8 @@ fn leases_need_permission_for_their_keys() {
         keys.map(|mut keys| keys.step(&store, &mut Budget::new(1000)))
     };
     let attach = |lease| PutRequest { lease, ..put("b") };
-    let (yes, no) = (Some(Ok(true)), Some(Err(Error::PermissionDenied)));
+    let yes = Some(Ok(true));
+    let no = Some(Err(Error::PermissionDenied));
     for (id, may_write, may_read) in [(1, &yes, &yes), (2, &no, &yes), (3, &yes, &no)] {
         assert_eq!(&check(LeaseRevokeRequest { id }.into()), may_write, "{id}");
         assert_eq!(&check(LeaseKeepAliveRequest { id }.into()), may_write, "{id}");

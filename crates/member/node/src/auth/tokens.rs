@@ -152,7 +152,9 @@ mod tests {
     #[test]
     fn only_its_own_changes_leave_a_signed_token_current() {
         let login = |user: &str, revision| AuthInfo { user: user.into(), revision, member: false };
-        let (root, other, mut tokens) = (login("root", 5), login("admin", 5), Tokens::default());
+        let root = login("root", 5);
+        let other = login("admin", 5);
+        let mut tokens = Tokens::default();
         assert_eq!(
             [4, 5, 6].map(|current| tokens.is_current(&root, current)),
             [false, true, false]
@@ -169,7 +171,8 @@ mod tests {
     #[test]
     fn tokens_consist_of_letters_and_differ() {
         let entropy = Entropy::seeded(7);
-        let (one, other) = (token_prefix(&entropy), token_prefix(&entropy));
+        let one = token_prefix(&entropy);
+        let other = token_prefix(&entropy);
         assert!(one.len() == 16 && one.bytes().all(|byte| byte.is_ascii_alphabetic()), "{one}");
         assert_ne!(one, other);
         assert_ne!(token_prefix(&Entropy::seeded(8)), one);

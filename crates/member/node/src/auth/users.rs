@@ -34,7 +34,8 @@ impl Users {
     /// A sample with all fields set.
     #[cfg(feature = "testing")]
     pub(crate) fn sample() -> Self {
-        let (key, range_end) = (Bytes::from_static(b"k"), Bytes::from_static(b"l"));
+        let key = Bytes::from_static(b"k");
+        let range_end = Bytes::from_static(b"l");
         let perm = Permission { perm_type: PermissionType::Write.into(), key, range_end };
         let user = User {
             name: "u".into(),
@@ -53,8 +54,10 @@ impl Users {
 
     /// Exports users and roles for a backup.
     pub(crate) fn stored(&self) -> StoredAuth {
-        let (users, roles) = (self.users.clone(), self.roles.clone());
-        let (enabled, revision) = (self.enabled, self.revision());
+        let users = self.users.clone();
+        let roles = self.roles.clone();
+        let enabled = self.enabled;
+        let revision = self.revision();
         StoredAuth { enabled, revision, users, roles, is_from_replica: false }
     }
 

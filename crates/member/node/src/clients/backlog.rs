@@ -140,7 +140,8 @@ pub(crate) fn server_frame(session: u64, body: &[u8]) -> Vec<u8> {
 
 /// Encodes a message as one frame, or as several pieces if it is large.
 fn frames(session: u64, body: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-    let (count, fits) = (body.len().div_ceil(PIECE_BYTES), body.len() <= PIECE_BYTES);
+    let count = body.len().div_ceil(PIECE_BYTES);
+    let fits = body.len() <= PIECE_BYTES;
     body.chunks(PIECE_BYTES).enumerate().map(move |(index, piece)| match fits {
         true => server_frame(session, piece),
         false => Frame::Piece { session, last: index + 1 == count, body: piece }.encode(),

@@ -153,7 +153,8 @@ mod tests {
     fn sent_batch() -> LeaderRequests {
         let mut requests = LeaderRequests::default();
         for id in 0..BATCH as u64 {
-            let (caller, renewal) = (Caller { session: 1, id }, LeaseKeepAliveRequest { id: 7 });
+            let caller = Caller { session: 1, id };
+            let renewal = LeaseKeepAliveRequest { id: 7 };
             requests.add(caller, renewal.into(), Vec::new(), Time::NEVER).expect("room");
         }
         assert_eq!(requests.take_unsent(1, Time::at(0)).len(), BATCH);

@@ -48,8 +48,11 @@ impl PagedRead {
         Ok(match self {
             Self::Range(cursor) => cursor.step(store, budget)?.map(Response::Range),
             Self::Part(cursor) => cursor.step(store, budget)?.map(|range| {
-                let (header, next) = (range.header, cursor.take_next());
-                let (kvs, more, count) = (range.kvs, range.more, range.count);
+                let header = range.header;
+                let next = cursor.take_next();
+                let kvs = range.kvs;
+                let more = range.more;
+                let count = range.count;
                 Response::RangePart(RangePartResponse { header, kvs, more, count, next })
             }),
             Self::Txn(cursor) => cursor.step(store, budget)?.map(Response::Txn),

@@ -212,7 +212,8 @@ mod tests {
 
     #[test]
     fn only_sessions_behind_links_are_limited() {
-        let (mut sessions, limit) = (Sessions::default(), limits::RELAYED_SESSIONS as u64);
+        let mut sessions = Sessions::default();
+        let limit = limits::RELAYED_SESSIONS as u64;
         for session in 0..=2 * limit {
             assert!(sessions.number(SessionAddress::host(session)).is_some());
         }

@@ -112,7 +112,8 @@ impl Sidecar {
             }
             Request::ArchiveRange(_) if !archives => "kvorum: this server has no archive",
             request => {
-                let (session, call) = (caller.session, Call::new(caller.id, request));
+                let session = caller.session;
+                let call = Call::new(caller.id, request);
                 return Ok(Output::Sidecar(SessionCall { session, call }.into()));
             }
         };

@@ -62,7 +62,8 @@ impl Elections {
         let backoff = self.campaigns.min(CAMPAIGN_BACKOFF_STEPS);
         let timing = local.config.timing;
         let mut pause = |low, high| timing.campaign_delay(&mut local.rng, low, high);
-        let (low, high) = (100 << backoff, 300 << backoff);
+        let low = 100 << backoff;
+        let high = 300 << backoff;
         let term_before = std::mem::replace(&mut self.term, raft.term());
         let new_term = term_before != raft.term();
         if new_term {

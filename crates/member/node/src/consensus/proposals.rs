@@ -344,7 +344,8 @@ impl Proposals {
 
     /// Drops the writes whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
-        let (all, bytes) = (|| self.waiting.values(), |write: &Proposal| write.command.len());
+        let all = || self.waiting.values();
+        let bytes = |write: &Proposal| write.command.len();
         debug_assert_eq!(self.bytes, all().map(bytes).sum::<usize>());
         debug_assert_eq!(self.recent_bytes, all().filter(|it| it.recent).map(bytes).sum::<usize>());
         self.take_callers(&|write| write.deadline <= now)

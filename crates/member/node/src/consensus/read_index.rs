@@ -193,7 +193,9 @@ impl Reads {
 
     /// Drops the reads for which `is_over` holds. Returns their callers.
     pub(crate) fn remove(&mut self, is_over: &dyn Fn(&Read) -> bool) -> Vec<Caller> {
-        let (mut removed, mut bytes, mut kept) = (Vec::new(), 0, (0, 0));
+        let mut removed = Vec::new();
+        let mut bytes = 0;
+        let mut kept = (0, 0);
         let mut keep = |read: &Read| {
             let is_over = is_over(read);
             if is_over {
@@ -298,7 +300,8 @@ mod tests {
     #[test]
     fn reads_wait_only_for_their_own_link() {
         let mut reads = Reads::default();
-        let (one, other) = (Origin::Link(1), Origin::Link(2));
+        let one = Origin::Link(1);
+        let other = Origin::Link(2);
         for (id, origin) in [(1, one), (2, other), (3, one)] {
             reads.add_ready(origin, read(id, 1, 10)).expect("add a read");
         }

@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn a_majority_waits_for_the_others_at_first() {
-        let (mut bootstrap, vote) = (Bootstrap::default(), Vote::default());
+        let mut bootstrap = Bootstrap::default();
+        let vote = Vote::default();
         let mut proposes_at = |now, peers| {
             bootstrap
                 .propose((Time::at(now), 1000), peers, ("a", &vote), || list(&["a", "b"]))
@@ -215,8 +216,11 @@ mod tests {
 
     #[test]
     fn a_second_majority_keeps_the_list_of_the_first() {
-        let (mut a, mut b, mut c) = (Vote::default(), Vote::default(), Vote::default());
-        let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
+        let mut a = Vote::default();
+        let mut b = Vote::default();
+        let mut c = Vote::default();
+        let first = list(&["a", "b"]);
+        let second = list(&["b", "c"]);
         let mut one = Bootstrap::default();
         let proposal = one
             .propose((Time::at(0), 0), TWO_OF_THREE, ("a", &a), || first.clone())
@@ -234,8 +238,10 @@ mod tests {
 
     #[test]
     fn a_proposer_with_an_old_ballot_decides_nothing() {
-        let (mut a, mut b) = (Vote::default(), Vote::default());
-        let (first, second) = (list(&["a", "b"]), list(&["b", "c"]));
+        let mut a = Vote::default();
+        let mut b = Vote::default();
+        let first = list(&["a", "b"]);
+        let second = list(&["b", "c"]);
         let mut one = Bootstrap::default();
         let old = one
             .propose((Time::at(0), 0), TWO_OF_THREE, ("a", &a), || first.clone())

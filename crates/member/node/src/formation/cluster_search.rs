@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn only_a_dial_since_the_last_meeting_counts() {
-        let (mut search, list) = (ClusterSearch::default(), list_without("a"));
+        let mut search = ClusterSearch::default();
+        let list = list_without("a");
         search.expect_dial("a".into());
         search.dial_ended("a", Time::at(9));
         search.set_connected(1, Time::at(10));
@@ -120,7 +121,8 @@ mod tests {
 
     #[test]
     fn an_existing_cluster_allows_only_its_own_list() {
-        let (mut search, list) = (ClusterSearch::default(), list_without("a"));
+        let mut search = ClusterSearch::default();
+        let list = list_without("a");
         search.answered("a", Some(list.cluster_id()));
         assert!(search.allows(&list, |_| false));
         search.answered("a", Some(ClusterId(7)));

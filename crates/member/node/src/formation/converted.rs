@@ -125,6 +125,7 @@ pub fn entry(
 /// The applied state for the base: index and term of the last entry in it, and the alarms.
 #[must_use]
 pub fn applied_state((index, term): (u64, u64), alarms: Vec<AlarmMember>) -> Bytes {
-    let (applied, alarms) = (LogPosition { index, term }, Alarms::from_list(alarms));
+    let applied = LogPosition { index, term };
+    let alarms = Alarms::from_list(alarms);
     AppliedState { applied, alarms, ..AppliedState::default() }.encode_to_vec().into()
 }

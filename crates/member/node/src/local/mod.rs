@@ -107,7 +107,8 @@ impl Local {
     /// A report with only the identity of this member.
     pub(crate) fn bare_report(&self) -> MemberReport {
         let (cluster, raft) = self.identity.formed().unzip();
-        let (name, boot) = (self.identity.name().to_owned(), self.identity.boot());
+        let name = self.identity.name().to_owned();
+        let boot = self.identity.boot();
         MemberReport { name, cluster, raft, boot, ..MemberReport::default() }
     }
 

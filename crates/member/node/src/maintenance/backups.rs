@@ -47,7 +47,8 @@ impl Backups {
         if self.list.len() >= MAX_BACKUPS {
             return Err(Error::TooManyRequests);
         }
-        let (id, expires_at) = (secret.max(NEW_BACKUP + 1), now + IDLE_MS);
+        let id = secret.max(NEW_BACKUP + 1);
+        let expires_at = now + IDLE_MS;
         self.list.push(Backup { id, revision, compact_revision, expires_at, interruption: None });
         Ok(id)
     }

@@ -311,6 +311,7 @@ pub(crate) fn fingerprint(state: &Replicated) -> Fingerprint {
     auth.revision = 0;
     auth.users.iter_mut().for_each(|user| (user.password, user.options) = <_>::default());
     hash.update(api::Message::encode_to_vec(&auth));
-    let (revision, compact_revision) = (state.store.revision(), state.store.compact_revision());
+    let revision = state.store.revision();
+    let compact_revision = state.store.compact_revision();
     Fingerprint { revision, compact_revision, hash: 0, unversioned: first_u64(hash) }
 }

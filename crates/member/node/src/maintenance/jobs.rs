@@ -150,7 +150,8 @@ impl StoreScheduler {
         let shrinks = mostly_free && size / 2 > self.copied_bytes;
         let due = shrinks && now >= self.copy_retry_at;
         (self.next == Next::None && (due || self.is_copy_requested())).then(|| {
-            let (generation, from) = (self.next_generation(), Source::Local);
+            let generation = self.next_generation();
+            let from = Source::Local;
             (JobKind::Begin(from), Job::Begin { generation, from })
         })
     }

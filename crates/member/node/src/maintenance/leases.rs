@@ -131,7 +131,8 @@ impl Leases {
                 Some(LeaseKeepAliveResponse { id, ttl, ..<_>::default() }.into())
             }
             Request::LeaseTimeToLive(request) => {
-                let (id, granted) = (request.id, store.lease(request.id));
+                let id = request.id;
+                let granted = store.lease(request.id);
                 let left =
                     self.expiry.get(&id).map_or(0, |expires_at| expires_at.since(now) / 1000);
                 let ttl = granted.map_or(-1, |_| i64::try_from(left).unwrap_or(i64::MAX));

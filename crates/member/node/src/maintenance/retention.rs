@@ -83,7 +83,8 @@ impl Retained {
         if self.listings.len() == LISTINGS_MAX {
             self.listings.remove(0);
         }
-        let (last_key, expires_at) = (fingerprint(&last.key), now + LISTING_IDLE_MS);
+        let last_key = fingerprint(&last.key);
+        let expires_at = now + LISTING_IDLE_MS;
         let bytes: usize = page.kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum();
         let last_byte =
             (!is_promised).then(|| store.changes().bytes + HOLD_BYTES + HOLD_PAGES * bytes as u64);
@@ -92,7 +93,8 @@ impl Retained {
 
     /// Counts the writes since the last call, and ends the listings that may hold no longer.
     pub(crate) fn update(&mut self, limit: Retention, store: &Store, has_room: bool, now: u64) {
-        let (oldest, newest) = (store.compact_revision().max(1), store.revision());
+        let oldest = store.compact_revision().max(1);
+        let newest = store.revision();
         let written = store.changes().bytes;
         let lasts =
             |it: &Listing| now < it.expires_at && it.last_byte.is_none_or(|last| written <= last);

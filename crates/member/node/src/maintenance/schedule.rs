@@ -118,8 +118,10 @@ impl Schedule {
     /// The time of the next compaction, and its revision. Compactions are batched, except in a full
     /// store, which compacts all that the retention allows.
     pub(crate) fn compaction(&self, local: &Local, state: &Replicated) -> Option<(u64, i64)> {
-        let (retention, retained) = (local.policies.retention?, &local.retained);
-        let (store, is_full) = (&state.store, state.alarms.has(AlarmType::NoSpace));
+        let retention = local.policies.retention?;
+        let retained = &local.retained;
+        let store = &state.store;
+        let is_full = state.alarms.has(AlarmType::NoSpace);
         let oldest = store.compact_revision().max(1);
         // A watch reads the previous values of its first changes from the revision before them.
         let limit = if retention.kept_from > 0 { retention.kept_from - 1 } else { i64::MAX };
@@ -166,7 +168,8 @@ impl Schedule {
     pub(crate) fn time_to_live(&self, id: i64, now: u64, store: &Store) -> LeaseTimeToLiveResponse {
         let granted = store.lease(id);
         let left = self.deadline(id).map(|at| (at.saturating_sub(now) / 1000).cast_signed());
-        let (ttl, granted_ttl) = (left.or(granted).unwrap_or(-1), granted.unwrap_or(0));
+        let ttl = left.or(granted).unwrap_or(-1);
+        let granted_ttl = granted.unwrap_or(0);
         let mut response = LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..<_>::default() };
         response.header.revision = store.revision();
         response

@@ -62,7 +62,8 @@ impl Node {
             peer.handshakes.values().any(|handshake| handshake.identity.formed.is_none())
         });
         let reached: Vec<String> = reached.map(|(name, _)| name.clone()).collect();
-        let (connected, now) = (peers.unformed().len(), self.local.now());
+        let connected = peers.unformed().len();
+        let now = self.local.now();
         self.search().is_none_or(|search| {
             search.set_connected(connected, now);
             search.allows(list, |name| reached.iter().any(|reached| reached == name))
@@ -81,7 +82,8 @@ impl Node {
         if !self.is_forming() {
             return;
         }
-        let (connectivity, vote) = (self.connectivity(), self.local.identity.vote());
+        let connectivity = self.connectivity();
+        let vote = self.local.identity.vote();
         let times =
             (self.local.now(), WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms);
         let list = self.handshaker().list();
@@ -142,7 +144,8 @@ impl Node {
         if !self.is_forming() || !self.local.config.initial.iter().any(|name| name == from) {
             return;
         }
-        let (connectivity, list) = (self.connectivity(), self.handshaker().list());
+        let connectivity = self.connectivity();
+        let list = self.handshaker().list();
         let Stage::Forming(_, bootstrap) = &mut self.stage else { return };
         match bootstrap.count(connectivity, (from, vote), || list) {
             Outcome::Pending => {}

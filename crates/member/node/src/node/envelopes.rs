@@ -66,7 +66,8 @@ impl Node {
         else {
             return;
         };
-        let (peers, id) = (&mut self.local.peers, (link, *from_boot, *sender));
+        let peers = &mut self.local.peers;
+        let id = (link, *from_boot, *sender);
         if self.local.identity.is_receiver_of(session)
             && peers.has_path(id)
             && let Some(response) = peers.noise.channel(id).respond(*counter, handshake)

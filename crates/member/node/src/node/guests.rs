@@ -16,7 +16,8 @@ impl Node {
     pub fn admits(&self, ticket: &[u8]) -> bool {
         let Some((key, rest)) = ticket.split_first_chunk() else { return false };
         let Some((challenge, proof)) = rest.split_first_chunk() else { return false };
-        let (key, challenge) = (PublicKey(*key), u64::from_be_bytes(*challenge));
+        let key = PublicKey(*key);
+        let challenge = u64::from_be_bytes(*challenge);
         let mut invitations = self.state.members.usable_invitations(self.local.clock.date_ms());
         // Each challenge gets one proof, so the time of the comparison tells nothing.
         self.has_member(ticket) || invitations.any(|it| proof_for(&it.key, challenge, key) == proof)

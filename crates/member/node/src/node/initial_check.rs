@@ -77,7 +77,8 @@ impl Node {
         self.initial_check = match (&self.local.phase, &self.stage) {
             (Phase::Starting | Phase::Leaving { .. }, _) => InitialCheck::Pending,
             (Phase::Running, Stage::Running(running)) => {
-                let (comparison, me) = (&running.comparison, running.raft.id());
+                let comparison = &running.comparison;
+                let me = running.raft.id();
                 // Hashing a large store takes longer than the timeout.
                 let is_comparing = comparison.round.as_ref().is_some_and(|r| r.is_open(me, now));
                 match comparison.is_confirmed(me) || !comparison.is_start_unchecked {

@@ -198,11 +198,14 @@ impl Node {
             retained: <_>::default(),
         };
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);
-        let (at, compares) = (local.now(), initial_check::compares_after_start(&local));
+        let at = local.now();
+        let compares = initial_check::compares_after_start(&local);
         let start = Start { raft: raft_start, scheduler, at, compares, ..Start::default() };
         let stage = Stage::Forming(Box::new(start), Box::default());
-        let (queued, initial_check) = (VecDeque::new(), InitialCheck::Off);
-        let (must_yield, has_frozen_leases) = (false, false);
+        let queued = VecDeque::new();
+        let initial_check = InitialCheck::Off;
+        let must_yield = false;
+        let has_frozen_leases = false;
         Ok(Self { local, state, stage, must_yield, has_frozen_leases, queued, initial_check })
     }
 

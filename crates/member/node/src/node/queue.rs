@@ -28,7 +28,8 @@ impl Node {
         address: SessionAddress,
         message: ClientMessage,
     ) {
-        let (arrived_ms, deadline) = (self.local.clock.wall(), self.local.request_deadline());
+        let arrived_ms = self.local.clock.wall();
+        let deadline = self.local.request_deadline();
         let awaited = Awaited::Nothing;
         let mut queued = Queued { address, message, awaited, arrived_ms, deadline };
         if self.queued.is_empty() && self.may_serve(&mut queued) {

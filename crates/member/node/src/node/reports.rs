@@ -101,7 +101,8 @@ impl Node {
             ..self.local.bare_report()
         };
         if let Stage::Running(running) = &self.stage {
-            let (raft, members) = (&running.raft, &self.state.members);
+            let raft = &running.raft;
+            let members = &self.state.members;
             // Clients that require a leader must leave a voter that cannot follow it.
             let is_left_behind = members.get(raft.id()).is_some_and(|me| me.votes)
                 && running.space.is_left_behind(raft.id(), members);

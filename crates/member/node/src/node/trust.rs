@@ -13,7 +13,8 @@ use crate::io::Output;
 impl Node {
     /// Takes the roster from the replicated state, if the members have changed.
     pub(super) fn update_roster(&mut self) {
-        let (peers, index) = (&mut self.local.peers, self.state.applied);
+        let peers = &mut self.local.peers;
+        let index = self.state.applied;
         if peers.keys.is_none() || self.stage.raft().is_none() || !peers.rosters.follow(&self.state)
         {
             return;
@@ -37,7 +38,8 @@ impl Node {
     /// Tells a relay which members may serve its clients. The relay takes the next roster only from
     /// a member whose key is in this one.
     pub(super) fn send_roster(&mut self, link: LinkId) {
-        let (peers, formed) = (&self.local.peers, self.local.identity.formed());
+        let peers = &self.local.peers;
+        let formed = self.local.identity.formed();
         let roster = peers.rosters.own();
         if peers.wants_roster(link)
             && formed.is_some_and(|(_, me)| roster.has_key(me, peers.own_key()))
@@ -64,7 +66,8 @@ impl Node {
         let is_foreign = peers.is_foreign_relay(link);
         let Some(keys) = &mut peers.keys else { return };
         let (session, frame) = if is_foreign {
-            let (entropy, prologue) = (&peers.noise.entropy, OrderedSession::prologue(challenge));
+            let entropy = &peers.noise.entropy;
+            let prologue = OrderedSession::prologue(challenge);
             let received = keys.with(relay).and_then(|k| k.receive(entropy, &prologue, initiation));
             let answer = received.and_then(|(handshake, request)| {
                 // Only a relay with a gate sends a payload, and takes more than one byte.

@@ -173,13 +173,14 @@ impl Node {
             self.stage.raft().filter(|raft| raft.is_leader() && !raft.is_forcing_new_cluster())?;
         let entry = raft.log().entry(index).filter(|entry| entry.term == raft.term())?;
         let command = command_of(entry).ok()?.filter(|_| index > self.state.applied)?;
-        let (mut members, rules) =
-            (self.state.members.clone(), self.state.rules(&self.local.identity));
+        let mut members = self.state.members.clone();
+        let rules = self.state.rules(&self.local.identity);
         match command.status_change {
             Some(change) => members.apply_status_change(change),
             None => drop(members.apply(rules, command.id, &command.request).ok()?),
         }
-        let (voters, up) = (members.conf().voters, self.local.peers.up());
+        let voters = members.conf().voters;
+        let up = self.local.peers.up();
         let is_connected = |id: &u64| *id == raft.id().0 || up.contains(id);
         (voters != self.state.members.conf().voters)
             .then(|| voters.iter().map(is_connected).collect())
@@ -189,7 +190,8 @@ impl Node {
     #[must_use]
     pub fn log_view(&self) -> Option<LogView> {
         let raft = self.stage.raft()?;
-        let (first, last) = (raft.anchor().index + 1, raft.log().last());
+        let first = raft.anchor().index + 1;
+        let last = raft.log().last();
         Some(LogView {
             vote: raft.vote(),
             first,

@@ -60,7 +60,8 @@ impl Sending {
 
     /// Encodes a frame's body as a [`PeerBody::Transport`].
     pub(crate) fn seal(&mut self, frame: &PlainFrame) -> Vec<u8> {
-        let (nonce, context) = (self.nonce, frame.route.encode_to_vec());
+        let nonce = self.nonce;
+        let context = frame.route.encode_to_vec();
         let sealed = &self.session.seal(&mut self.nonce, &context, &frame.body);
         PeerBody::Transport { session: self.id, nonce, sealed, kind: frame.kind }.encode()
     }

@@ -72,7 +72,9 @@ mod tests {
 
     fn route(counter: u64) -> Route {
         let boot = Boot { counter: 1, nonce: 9 };
-        let (cluster, from, to) = (ClusterId(7), RaftId(1), RaftId(2));
+        let cluster = ClusterId(7);
+        let from = RaftId(1);
+        let to = RaftId(2);
         Route::Members { cluster, from, from_boot: boot, to, to_boot: boot, counter }
     }
 

@@ -131,7 +131,8 @@ mod tests {
 
     #[test]
     fn a_body_is_limited_in_length_and_in_silence() {
-        let (mut fragments, max) = (Fragments::default(), FRAME_BYTES as u64);
+        let mut fragments = Fragments::default();
+        let max = FRAME_BYTES as u64;
         let is_valid = |length| fragments.join((1, 0, length), b"ab", Time::at(0)).is_ok();
         assert_eq!([1, 2, max + 1, max].map(is_valid), [false, true, false, true]);
         assert!(fragments.receipt(Time::at(LINK_IDLE_MS)).is_some());

@@ -264,7 +264,8 @@ impl Identity {
     /// Records that a peer is about to see this boot. Returns the record, if that is news. It must
     /// be durable before the peer gets an answer.
     pub(crate) fn show_boot(&mut self, (peer, member): (&str, Option<RaftId>)) -> Option<Record> {
-        let (current, witnessed) = (self.boot(), self.known_boot(peer, member).witnessed);
+        let current = self.boot();
+        let witnessed = self.known_boot(peer, member).witnessed;
         if witnessed.is_empty() || witnessed.contains(&current) {
             return None;
         }
@@ -481,7 +482,8 @@ pub fn owner(recovered: &wal::Recovered) -> Result<Option<DirectoryOwner>, Start
     match Names::decode(&**bytes) {
         Ok(names) if !names.name.is_empty() && !names.cluster.is_empty() => {
             let Names { name, token, incarnation, is_forced, .. } = names;
-            let (has_formed, has_joined) = (names.formation.is_some(), names.member.is_some());
+            let has_formed = names.formation.is_some();
+            let has_joined = names.member.is_some();
             Ok(Some(DirectoryOwner { name, has_formed, has_joined, is_forced, token, incarnation }))
         }
         _ => Err(StartError::OldFormat),

@@ -93,9 +93,12 @@ impl Peers {
     ) -> Self {
         let peer = || Peer { is_member: true, ..Peer::default() };
         let by_name = names.map(|name| (name.clone(), peer())).collect();
-        let (links, names) = (LiteMap::new(), LiteMap::new());
-        let (cipher, followed_at) = (key.map(Cipher::new), Time::default());
-        let (keys, rosters) = (None, Rosters::default());
+        let links = LiteMap::new();
+        let names = LiteMap::new();
+        let cipher = key.map(Cipher::new);
+        let followed_at = Time::default();
+        let keys = None;
+        let rosters = Rosters::default();
         let decrypt_failures = 0;
         Self {
             links,

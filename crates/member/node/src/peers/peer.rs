@@ -102,7 +102,8 @@ impl Peer {
         };
         let is_usable = |h: &&Handshake| h.is_verified && h.key == Some(active.key);
         let verified = |link| self.handshakes.get(&(active.boot, link)).filter(is_usable);
-        let (new, old) = (verified(link), verified(active.link));
+        let new = verified(link);
+        let old = verified(active.link);
         if new.is_some_and(|new| new.direct || old.is_none_or(|old| !old.direct)) {
             active.link = link;
         }

@@ -66,8 +66,8 @@ impl Peers {
             self.seal_named((link, key), names, &[], Some((route.clone(), now)))
         });
         let handshake = handshake.flatten();
-        let (frame, channel) =
-            (PlainFrame { route, body, kind: kind.unwrap_or(0) }, self.noise.channel(id));
+        let frame = PlainFrame { route, body, kind: kind.unwrap_or(0) };
+        let channel = self.noise.channel(id);
         let Some(sending) = &mut channel.sending else {
             channel.wait(frame);
             return [handshake, None];

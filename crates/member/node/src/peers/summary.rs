@@ -90,9 +90,12 @@ mod tests {
         };
         let frame = |messages: &[Vec<u8>]| {
             let plain = PeerBody::Raft(messages.iter().map(Vec::as_slice).collect());
-            let (kind, sealed) = (kind_of(&plain) as u64, b"sealed");
+            let kind = kind_of(&plain) as u64;
+            let sealed = b"sealed";
             let body = PeerBody::Transport { session: 1, nonce: 0, sealed, kind }.encode();
-            let (from, to, boot) = (RaftId(1), RaftId(2), Boot::default());
+            let from = RaftId(1);
+            let to = RaftId(2);
+            let boot = Boot::default();
             let cluster = ClusterId(7);
             let route =
                 Route::Members { cluster, from, from_boot: boot, to, to_boot: boot, counter: 1 };

@@ -29,7 +29,8 @@ fn begin(peers: &mut Peers, link: LinkId, counter: u64) -> &mut Handshake {
 
 #[test]
 fn only_a_verified_handshake_carries_the_frames_of_a_boot() {
-    let (mut peers, key) = (peers_with_handshake(None), Some(PublicKey([1; 32])));
+    let mut peers = peers_with_handshake(None);
+    let key = Some(PublicKey([1; 32]));
     let boot = Boot { counter: 1, nonce: 9 };
     peers.link_up(2, LinkKind::Peer);
     // A stranger has answered before this member had a cluster.
@@ -92,7 +93,8 @@ fn unknown_peers_cannot_refuse_a_member() {
 fn handshakes_without_a_response_are_repeated_less_often() {
     let [own, remote] = [b"1", b"2"].map(|name| KeyPair::derive(1, name));
     let keys = StaticKeys::new(&own, remote.public()).expect("a valid key");
-    let (mut channel, mut begun) = (channel::Channel::default(), Vec::new());
+    let mut channel = channel::Channel::default();
+    let mut begun = Vec::new();
     for ms in (0..=3000).step_by(100) {
         if channel.needs_handshake(Time::at(ms)) {
             let (handshake, _) = keys.initiate(&Entropy::seeded(ms), &[], &[]).expect("it fits");

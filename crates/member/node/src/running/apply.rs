@@ -150,8 +150,8 @@ impl Applier<'_> {
                 "raft has accepted a snapshot at {position:?}, but the received one is at {found:?}"
             ));
         }
-        let (level, members) =
-            (saved.level.max(self.state.level), self.local.members_in(saved.clone()));
+        let level = saved.level.max(self.state.level);
+        let members = self.local.members_in(saved.clone());
         let saved = AppliedState { level, members: Some(members), ..saved };
         *self.state = Replicated::new(Some(base), saved, self.local.config.level)
             .map_err(|error| error.to_string())?;

@@ -16,7 +16,8 @@ impl Frontend<'_> {
     /// Sends an authorized request to its member, which may be this one.
     pub(super) fn ask_member(&mut self, caller: Caller, ask: &AskMemberRequest) -> Result<()> {
         let not_passed_on = || Error::Invalid("kvorum: members do not pass this request on".into());
-        let (member, request) = (RaftId(ask.member_id), ask.inner().ok_or_else(not_passed_on)?);
+        let member = RaftId(ask.member_id);
+        let request = ask.inner().ok_or_else(not_passed_on)?;
         self.state.members.get(member).ok_or(Error::MemberNotFound)?;
         let is_own = member == self.raft.id();
         let is_up = is_own || self.local.peers.up().contains(&member.0);

@@ -36,7 +36,8 @@ impl Reconfigurer<'_> {
             let Some(claim) = claims.pop_front().filter(|it| self.may_claim(it)) else {
                 continue;
             };
-            let (members, local) = (&self.state.members, self.local);
+            let members = &self.state.members;
+            let local = self.local;
             if claim.invitation == 0 || members.iter().count() < limits::MEMBERS {
                 self.propose_change(Command { claim: Some(claim), ..Command::default() });
             } else if let Some(guest) =

@@ -100,7 +100,8 @@ impl Comparer<'_> {
     /// Asks a leader that was just heard, before raft answers it. If this member has committed more
     /// entries than the leader has, that answer is invalid, and ends the connection.
     pub(super) fn ask_before_answering(&mut self) {
-        let (me, now) = (self.raft.id(), self.local.now());
+        let me = self.raft.id();
+        let now = self.local.now();
         let is_idle = self.comparison.round.as_ref().is_none_or(|round| !round.is_open(me, now));
         if self.comparison.is_start_unchecked && is_idle {
             self.ask();
@@ -109,7 +110,8 @@ impl Comparer<'_> {
 
     /// Asks the leader for a checkpoint, if this member needs one.
     fn ask(&mut self) {
-        let (me, now) = (self.raft.id(), self.local.now());
+        let me = self.raft.id();
+        let now = self.local.now();
         let Replicated { members, level, applied, .. } = self.state;
         let is_due = self.is_unchecked() && self.comparison.ask_at <= now;
         if !is_due || *level < ORIGINS || self.local.is_refused() || members.get(me).is_none() {
@@ -125,7 +127,8 @@ impl Comparer<'_> {
 
     /// Continues the hash, and sends the fingerprint once it is complete.
     fn hash(&mut self) {
-        let (store, now) = (&self.state.store, self.local.now());
+        let store = &self.state.store;
+        let now = self.local.now();
         let Some(round) = &mut self.comparison.round else { return };
         let Some(cursor) = &mut round.cursor else { return };
         if store.compact_revision() != round.own.compact_revision
@@ -151,7 +154,8 @@ impl Comparer<'_> {
         }
         let wait = timing.election_ms + now.since(round.began_at).saturating_sub(round.pause_ms);
         round.deadline = now + TIMEOUT_FACTOR * wait;
-        let (index, own) = (round.index, round.own);
+        let index = round.index;
+        let own = round.own;
         self.comparison.keep(index, own);
         self.send_fingerprint(true);
         self.judge();
@@ -165,7 +169,8 @@ impl Comparer<'_> {
         let asked = round.missing(self.raft.id()).map(|id| (id, true));
         let answered = round.others.keys().filter(|_| first).map(|id| (*id, false));
         for (to, wants_answer) in asked.chain(answered) {
-            let (index, fingerprint) = (round.index, round.own);
+            let index = round.index;
+            let fingerprint = round.own;
             self.local.send_to(to, &PeerBody::Compared { index, fingerprint, wants_answer });
         }
     }
@@ -231,7 +236,8 @@ impl Comparer<'_> {
         if self.state.level < ORIGINS || self.local.is_refused() {
             return;
         }
-        let (me, now) = (self.raft.id(), self.local.now());
+        let me = self.raft.id();
+        let now = self.local.now();
         let retry_ms = self.local.config.timing.read_retry_ms();
         match &self.comparison.round {
             Some(round) if round.cursor.is_some() => return,
@@ -254,7 +260,8 @@ impl Comparer<'_> {
 
     /// Proposes a checkpoint if this member leads, and a member or a timer has asked for one.
     fn propose(&mut self) {
-        let (now, timing) = (self.local.now(), self.local.config.timing);
+        let now = self.local.now();
+        let timing = self.local.config.timing;
         let comparison = &mut *self.comparison;
         if !self.raft.is_leader() {
             comparison.requested = None;
@@ -295,7 +302,8 @@ impl Comparer<'_> {
     /// Acts on the fingerprints that are known. A member that is outvoted stops at once; all else
     /// waits until the round is over.
     fn judge(&mut self) {
-        let (me, now) = (self.raft.id(), self.local.now());
+        let me = self.raft.id();
+        let now = self.local.now();
         let Some(round) = self.comparison.round.as_ref().filter(|r| r.cursor.is_none()) else {
             return;
         };
@@ -350,7 +358,8 @@ impl Comparer<'_> {
     /// majority, or for the member 0 if there is no majority. All voters do it, because the leader
     /// may be the member that differs. A guest must not be able to stop the cluster.
     fn raise_alarms(&mut self, verdict: Verdict) {
-        let (me, rules) = (self.raft.id(), self.state.rules(&self.local.identity));
+        let me = self.raft.id();
+        let rules = self.state.rules(&self.local.identity);
         let Some(round) = &mut self.comparison.round else { return };
         let is_permanent =
             |id: &RaftId| self.state.members.get(*id).is_some_and(|m| !rules.is_guest(m));

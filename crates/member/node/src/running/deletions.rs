@@ -207,6 +207,7 @@ fn keys_in(store: &Store, delete: &DeleteRangeRequest) -> Result<i64> {
     if delete.range_end.is_empty() {
         return Ok(1);
     }
-    let (key, range_end) = (delete.key.clone(), delete.range_end.clone());
+    let key = delete.key.clone();
+    let range_end = delete.range_end.clone();
     Ok(store.range(&RangeRequest { key, range_end, count_only: true, ..<_>::default() })?.count)
 }

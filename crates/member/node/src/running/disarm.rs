@@ -16,7 +16,8 @@ impl Disk<'_> {
     /// Disarms this member's alarm for its disk, once the disk has had room for a while. A
     /// member without an operator has [another rule](super::quota).
     pub(super) fn disarm_own(&mut self, is_catching_up: bool) {
-        let (me, now) = (self.raft.id(), self.local.now());
+        let me = self.raft.id();
+        let now = self.local.now();
         // The pause also gives the leader time to tell a member that returns what it has missed.
         let has_space = self.state.alarms.is_for_disk(me)
             && self.local.policies.has_operator()

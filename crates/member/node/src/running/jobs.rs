@@ -128,7 +128,8 @@ impl Jobs<'_> {
     }
 
     fn copy_job(&self) -> Option<(JobKind, Job)> {
-        let (base, min_size) = (self.state.store.base()?, self.local.config.limits.rewrite_bytes);
+        let base = self.state.store.base()?;
+        let min_size = self.local.config.limits.rewrite_bytes;
         self.scheduler.copy_job(
             base,
             min_size,
@@ -174,7 +175,8 @@ impl Jobs<'_> {
     ) -> Option<(JobKind, Job)> {
         let term = self.raft.term_of(self.state.applied)?;
         let applied = LogPosition { index: self.state.applied, term };
-        let (alarms, level) = (self.state.alarms.clone(), self.state.level);
+        let alarms = self.state.alarms.clone();
+        let level = self.state.level;
         let users = Some(&*self.state.users).filter(|users| !users.is_untouched()).cloned();
         // Save the members only once they differ from the initial ones.
         let initial = self.local.members_in(AppliedState::default());
@@ -228,7 +230,8 @@ impl Jobs<'_> {
 
     /// The readers that need compacted revisions.
     fn readers(&self) -> [Option<Holder>; 4] {
-        let (now, backups) = (self.local.now(), &self.scheduler.backups);
+        let now = self.local.now();
+        let backups = &self.scheduler.backups;
         // In tight space, a new backup waits for the purge, to which it might have to give way.
         let begins = !backups.starting.is_empty() && !is_tight(self.local, self.state, self.space);
         [
@@ -258,7 +261,8 @@ impl Jobs<'_> {
         let idle =
             self.scheduler.next == Next::None && self.local.now() >= self.scheduler.purge_retry_at;
         self.state.store.base().filter(|base| idle && base.summary().needs_purge())?;
-        let (readers, is_urgent) = (self.readers(), is_urgent(self.local, self.state, self.space));
+        let readers = self.readers();
+        let is_urgent = is_urgent(self.local, self.state, self.space);
         let mut waits = self.waiting.waits.iter().map(|wait| &wait.until);
         let is_awaited =
             waits.any(|it| matches!(it, Until::Purged { .. } | Until::Defragmented { .. }));

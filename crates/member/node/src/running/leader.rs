@@ -64,7 +64,8 @@ impl LeaderCalls<'_> {
             return;
         };
         let deadline = self.local.request_deadline();
-        let (bytes, read_request) = (request.encoded_len(), ReadRequest::Call(request));
+        let bytes = request.encoded_len();
+        let read_request = ReadRequest::Call(request);
         let caller = Caller { session, id };
         let read = Read { caller, request: read_request, credentials: None, bytes, deadline };
         let _ = self.waiting.reads.add(read);
@@ -89,7 +90,8 @@ pub(super) fn transfer_to_server(
     space: &Space,
     transferred_at: &mut Option<Time>,
 ) {
-    let (now, own_urls) = (local.now(), local.config.urls.get(&local.config.name));
+    let now = local.now();
+    let own_urls = local.config.urls.get(&local.config.name);
     let is_server = own_urls.is_some_and(|urls| !urls.client.is_empty());
     let is_too_soon = transferred_at.is_some_and(|at| now < at + TRANSFER_INTERVAL_MS);
     if !raft.is_leader() || is_server || is_too_soon || !local.peers.misses_member() {

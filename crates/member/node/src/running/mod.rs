@@ -266,7 +266,8 @@ impl Running {
                 (!local.policies.is_standalone()).then(|| self.raft.take_idle_commit()).flatten();
             local.outbox.record_raft(commit.into_iter().collect());
         }
-        let (now, timing) = (local.now(), local.config.timing);
+        let now = local.now();
+        let timing = local.config.timing;
         self.waiting.proposals.forget_recent(now.minus(timing.election_ms));
         self.tick_repeats(local, state);
         for caller in self.waiting.expire(now) {

@@ -54,7 +54,8 @@ impl Proposer<'_> {
             return false;
         }
         // Limit the writes of one call by number and by bytes, so that other work is not delayed.
-        let (mut bytes, mut steps) = (0, 0);
+        let mut bytes = 0;
+        let mut steps = 0;
         for needs_space in [false, true] {
             loop {
                 if bytes >= limits::RAFT_BATCH_BYTES
@@ -109,7 +110,8 @@ impl Proposer<'_> {
             }
             Admit::Now => {}
         }
-        let (command, bytes) = (command.to_vec(), command.len());
+        let bytes = command.len();
+        let command = command.to_vec();
         if !self.raft.propose(command, needs_space) {
             return None;
         }
@@ -147,7 +149,8 @@ impl Proposer<'_> {
             return None;
         }
         let Forwarded { from, .. } = self.raft.admission().take_forwarded(false)?;
-        let (term, bytes) = (self.raft.term(), command.len());
+        let term = self.raft.term();
+        let bytes = command.len();
         match checked {
             Ok(_) => drop(self.raft.propose_change(command)),
             Err(error) => {
@@ -165,7 +168,8 @@ impl Proposer<'_> {
         if next.change_deadline.is_some() {
             return self.propose_forwarded_member_change();
         }
-        let (from, bytes) = (next.from, next.command.len());
+        let from = next.from;
+        let bytes = next.command.len();
         let refused = needs_space && (self.refuses_puts() || self.exceeds_quota(from, bytes));
         if refused && self.exceeds_quota(from, bytes) {
             self.space.alarm.request(if self.space.disk.is_low() {
@@ -181,7 +185,8 @@ impl Proposer<'_> {
         if !needs_space && is_outdated(self.raft, &command) {
             return Some(0);
         }
-        let (term, bytes) = (self.raft.term(), command.len());
+        let term = self.raft.term();
+        let bytes = command.len();
         if admits == Admit::Now {
             return self.raft.propose(command, needs_space).then_some(bytes);
         }
@@ -197,7 +202,8 @@ impl Proposer<'_> {
     /// members check their writes themselves, as in etcd.
     fn exceeds_quota(&self, from: RaftId, bytes: usize) -> bool {
         let Self { local, state, .. } = self;
-        let (size, quota) = (state.store.bytes() + bytes as u64, local.config.limits.quota_bytes);
+        let size = state.store.bytes() + bytes as u64;
+        let quota = local.config.limits.quota_bytes;
         size > quota && state.members.is_guest_or_learner(state.rules(&local.identity), from)
     }
 
@@ -247,7 +253,8 @@ impl Proposer<'_> {
     /// Forwards pending writes to the leader, if another member leads. Writes that need disk space
     /// are limited to `log_bytes` in flight, which is all that a leader admits at once.
     pub(super) fn forward_waiting(&mut self) {
-        let (leader, term) = (self.raft.leader(), self.raft.term());
+        let leader = self.raft.leader();
+        let term = self.raft.term();
         if self.raft.is_leader() || leader == 0 || !self.local.peers.up().contains(&leader) {
             return;
         }
@@ -341,7 +348,8 @@ pub(super) fn revoke_expired(
     }
     let me = local.requester(raft.id());
     let Replicated { store, users, followed, .. } = state;
-    let (now, grace) = (local.now(), local.config.timing.election_ms);
+    let now = local.now();
+    let grace = local.config.timing.election_ms;
     let term = (raft.is_leader() && raft.has_committed_in_term()).then(|| raft.term());
     leases.lead(term, now, grace, store);
     if followed.is_following() {

@@ -23,7 +23,8 @@ use crate::state::voting::is_spare_guest;
 impl Running {
     /// The guests to which this leader sends no heartbeats now.
     pub(super) fn quiet_guests(&self, local: &Local, state: &Replicated) -> Vec<u64> {
-        let (members, rules) = (&state.members, state.rules(&local.identity));
+        let members = &state.members;
+        let rules = state.rules(&local.identity);
         let mut guests = self.raft.settled_learners();
         guests.retain(|&id| is_spare_guest(members, rules, RaftId(id)));
         guests

@@ -73,7 +73,8 @@ pub(crate) fn makes_room_for(request: &Request, local: &Local, state: &Replicate
     if !yields(local) || !needs_space(request) {
         return false;
     }
-    let (store, quota) = (&state.store, local.config.limits.quota_bytes);
+    let store = &state.store;
+    let quota = local.config.limits.quota_bytes;
     let bytes = write_bytes(request);
     let is_refused = store.bytes() + bytes > quota || state.alarms.has(AlarmType::NoSpace);
     is_refused && bytes <= quota && has_history(state, 0)
@@ -92,7 +93,8 @@ pub(super) fn early_compaction(
     space: &Space,
     is_wanted: bool,
 ) -> Option<Request> {
-    let (oldest, newest) = (state.store.compact_revision().max(1), state.store.revision());
+    let oldest = state.store.compact_revision().max(1);
+    let newest = state.store.revision();
     if yields(local) && space.disk.is_low() && newest > oldest {
         return Some(CompactionRequest { revision: newest, physical: false }.into());
     }
@@ -134,7 +136,8 @@ impl Running {
         // A refused write is answered only when it finds the alarm.
         let mut waits = self.waiting.waits.iter();
         let is_awaited = waits.any(|wait| matches!(wait.until, Until::NoSpaceAlarm));
-        let (action, alarm) = (AlarmAction::Deactivate.into(), AlarmType::NoSpace.into());
+        let action = AlarmAction::Deactivate.into();
+        let alarm = AlarmType::NoSpace.into();
         (has_room(local, state) && !self.space.is_short() && !is_awaited)
             .then_some(Request::Alarm(AlarmRequest { action, member_id, alarm }))
     }

@@ -43,7 +43,8 @@ impl Reader<'_> {
             return;
         }
         let me = self.local.requester(self.raft.id());
-        let (term, timeout) = (self.raft.term(), self.local.config.timing.read_retry_ms());
+        let term = self.raft.term();
+        let timeout = self.local.config.timing.read_retry_ms();
         if let Some(context) = self.waiting.reads.next_context(me, self.local.now(), timeout, term)
         {
             self.raft.read_index(context);
@@ -148,7 +149,8 @@ impl Reader<'_> {
 
     /// Continues one paged read in round-robin order, skipping clients that cannot be sent more.
     pub(super) fn resume_reads(&mut self) {
-        let (paged_reads, sessions) = (&mut self.waiting.paged_reads, &self.local.sessions);
+        let paged_reads = &mut self.waiting.paged_reads;
+        let sessions = &self.local.sessions;
         // Also select a read whose session has ended, so that it is dropped below.
         let accepts = |(caller, _): &(Caller, PagedRead)| {
             sessions.origin(caller.session).is_none_or(|origin| sessions.accepts(origin))
@@ -192,7 +194,8 @@ impl Reader<'_> {
     /// Postpones purges while a client reads the history in parts. Fails if a purge has run since
     /// the first part.
     fn track_history_read(&mut self, part: HistoryPartRequest) -> Result<HistoryPartRequest> {
-        let (store, backups) = (&self.state.store, &mut self.scheduler.backups);
+        let store = &self.state.store;
+        let backups = &mut self.scheduler.backups;
         if part.backup == NEW_BACKUP {
             if self.space.is_left_behind(self.raft.id(), &self.state.members) {
                 let text = format!("{FULL_DISK}, so its data may be old: back up another member");

@@ -107,7 +107,8 @@ impl Running {
         for group in messages.chunk_by(|a, b| a.to == b.to) {
             let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
             for bodies in split_into_frames(&encoded) {
-                let (to, bytes) = (RaftId(group[0].to), bodies.iter().map(|it| it.len()).sum());
+                let to = RaftId(group[0].to);
+                let bytes = bodies.iter().map(|it| it.len()).sum();
                 if !local.admit_or_probe(&state.members, to, bytes) {
                     // Later appends would be rejected.
                     break;
@@ -142,7 +143,8 @@ impl Running {
         let end = Revision::first(summary.revision.saturating_add(1));
         let applied_state = AppliedState::of(summary).unwrap_or_default();
         let auth_revision = applied_state.users.as_ref().map_or(1, Users::revision);
-        let (received, conf) = (applied_state.applied, local.members_in(applied_state).conf());
+        let received = applied_state.applied;
+        let conf = local.members_in(applied_state).conf();
         let me = self.raft.id().0;
         let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
         let lacks_changes = |state: &Replicated| {

@@ -121,7 +121,8 @@ impl Reconfigurer<'_> {
             VoteChange::Promote(id) => member.votes || member.id == id,
             VoteChange::Demote(id) => member.votes && member.id != id,
         });
-        let (now, timing) = (self.local.now(), self.local.config.timing);
+        let now = self.local.now();
+        let timing = self.local.config.timing;
         let contact = |member: &ClusterMember| match member.id == self.raft.id() {
             true => Some((now, now)),
             false => self.local.peers.last_contact(member.id),
@@ -171,7 +172,8 @@ impl Reconfigurer<'_> {
         if !learner {
             self.check_undisputed()?;
         }
-        let (started, voters) = (self.started_count(None), self.voter_count(None));
+        let started = self.started_count(None);
+        let voters = self.voter_count(None);
         let is_only_voter = (started, voters) == (1, 1);
         if !learner && !is_only_voter {
             self.check_started(started, voters + 1)?;
@@ -191,7 +193,8 @@ impl Reconfigurer<'_> {
         let member = self.state.members.get(id).ok_or(Error::MemberNotFound)?;
         let me = self.raft.id();
         let is_up = id == me || self.local.peers.up_since(id).is_some();
-        let (votes, voters) = (member.votes, self.voter_count(None));
+        let votes = member.votes;
+        let voters = self.voter_count(None);
         if !member.learner && !self.rules().is_guest(member) {
             self.check_started(self.started_count(Some(id)), voters - 1)?;
             let strict = self.local.config.membership.strict;

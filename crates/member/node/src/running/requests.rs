@@ -172,7 +172,8 @@ impl Frontend<'_> {
         if self.authorizer().authorize_watch(session, credentials.as_ref(), &create).is_ok() {
             return self.watches.request(self.local, &self.state.store, session, &create.into());
         }
-        let (caller, bytes) = (Caller::watch(session), create.encoded_len());
+        let caller = Caller::watch(session);
+        let bytes = create.encoded_len();
         let deadline = self.local.request_deadline();
         let read =
             Read { caller, request: ReadRequest::Watch(create), credentials, bytes, deadline };
@@ -244,7 +245,8 @@ impl Frontend<'_> {
     /// final.
     fn answer_read(&mut self, read: Read, budget: &mut Budget) {
         let Read { caller, request: read_request, credentials, .. } = read;
-        let (session, credentials) = (caller.session, credentials.as_ref());
+        let session = caller.session;
+        let credentials = credentials.as_ref();
         let result = match read_request {
             ReadRequest::Watch(create) => self
                 .authorizer()

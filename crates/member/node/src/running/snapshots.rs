@@ -150,8 +150,10 @@ impl Transfers<'_> {
             ),
         };
         let as_pair = |start: Revision| (start.main, start.sub);
-        let (from, next) = (as_pair(start), piece.next.map(as_pair));
-        let (rows, summary) = (&piece.rows, &sent.write());
+        let from = as_pair(start);
+        let next = piece.next.map(as_pair);
+        let rows = &piece.rows;
+        let summary = &sent.write();
         let body = PeerBody::Piece { id, from, next, rows, summary };
         let is_large = rows.len() + summary.len() > self.local.config.limits.whole_piece_bytes;
         let sliced = is_large.then(|| body.encode());
@@ -188,7 +190,8 @@ impl Transfers<'_> {
             // sender retries it.
             return Ok(());
         }
-        let (applied, now) = (self.state.applied, self.local.now());
+        let applied = self.state.applied;
+        let now = self.local.now();
         let DiskCondition { snapshot_space: check, free_bytes, .. } = &mut self.space.disk;
         if !self.snapshots.is_receiving() && !check.admits(size, *free_bytes, now) {
             self.local.notify(Notice::NoRoomForSnapshot(check.needed_bytes()));

@@ -45,7 +45,8 @@ impl Disk<'_> {
 
     /// Transfers leadership to a member whose disk has space, at most once per election timeout.
     fn transfer_to_healthy_disk(&mut self) {
-        let (now, pause) = (self.local.now(), self.local.config.timing.election_ms);
+        let now = self.local.now();
+        let pause = self.local.config.timing.election_ms;
         if !self.raft.is_leader() || self.space.transferred_at.is_some_and(|at| at + pause > now) {
             return;
         }
@@ -88,7 +89,8 @@ impl Disk<'_> {
 
     /// Proposes this member's alarm, if that is due.
     pub(super) fn advance_alarm(&mut self) {
-        let (me, now) = (self.raft.id(), self.local.now());
+        let me = self.raft.id();
+        let now = self.local.now();
         let facts = Facts {
             situation: self.situation(),
             is_raised: self.state.alarms.is_raised(no_space_alarm(me)),
@@ -132,7 +134,8 @@ impl Disk<'_> {
         let is_cramped = !self.local.policies.has_operator() && (self.space.disk.is_store_short());
         let max_bytes = if is_cramped { limits.flush_bytes } else { limits.max_unflushed_bytes() };
         let behind = store.recent_size().bytes >= max_bytes && !awaits_rest;
-        let (now, me) = (self.local.now(), self.raft.id());
+        let now = self.local.now();
+        let me = self.raft.id();
         self.space.peers.expire(now, self.local.config.timing.election_ms);
         self.space.disk.expire(now);
         if self.space.alarm.is_pending() {

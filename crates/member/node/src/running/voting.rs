@@ -44,7 +44,8 @@ impl Reconfigurer<'_> {
     /// The keys of the connected members that joined before the cluster's level had keys. Each has
     /// passed the checks of its directory and its boots.
     fn keys_to_enrol(&self, rules: Rules) -> Vec<MemberKey> {
-        let (me, peers) = (self.raft.id(), &self.local.peers);
+        let me = self.raft.id();
+        let peers = &self.local.peers;
         let proven = |member: &ClusterMember| {
             let key = if member.id == me { peers.own_key() } else { peers.key_of(member.id) };
             Some(MemberKey { id: member.id, key: Some(key?), ..MemberKey::default() })

@@ -121,8 +121,8 @@ impl Writer<'_> {
             }
             login.hashed_password.clone_from(&user.password);
         }
-        let (waiting, cost) =
-            (PasswordRequest { caller, request, auth }, self.local.config.logins.bcrypt_cost);
+        let waiting = PasswordRequest { caller, request, auth };
+        let cost = self.local.config.logins.bcrypt_cost;
         let hashing = self.waiting.passwords.begin(waiting, &self.local.config.entropy, cost)?;
         self.local.outbox.push(Output::Hash(hashing));
         Ok(())

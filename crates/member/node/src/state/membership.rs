@@ -513,9 +513,12 @@ impl Members {
             is_permanent: true,
             ..ClusterMember::default()
         };
-        let (key, uses, lease) = ("key".into(), 5, 6);
+        let key = "key".into();
+        let uses = 5;
+        let lease = 6;
         let invitation = Invitation { id: 4, key, uses, lease, is_learner: true, votes: true };
-        let (removed, removed_guests) = (vec![3], vec![7]);
+        let removed = vec![3];
+        let removed_guests = vec![7];
         Self { list: vec![member], removed, invitations: vec![invitation], removed_guests }
     }
 }
@@ -667,7 +670,8 @@ mod tests {
 
     #[test]
     fn a_claim_needs_a_key_and_an_enrolment_replaces_none() {
-        let (rules, mut members) = (Rules { has_keys: true, ..RULES }, Members::default());
+        let rules = Rules { has_keys: true, ..RULES };
+        let mut members = Members::default();
         let id = add(&mut members, 1, "http://h:1", false).expect("add a member");
         let [own, other] = [1, 2].map(|byte| Some(PublicKey([byte; 32])));
         assert!(!members.claim(rules, Claim { id, ..Claim::default() }));

@@ -38,9 +38,11 @@ impl Replicated {
         known: u32,
     ) -> Result<Self, StartError> {
         let level = check_level(saved.level, known)?;
-        let (applied, followed) = (saved.applied.index, saved.followed.unwrap_or_default());
+        let applied = saved.applied.index;
+        let followed = saved.followed.unwrap_or_default();
         let store = base.map_or_else(Store::new, Store::with_base);
-        let (schedule, origin) = (Schedule::of(&saved, &store), saved.origin);
+        let schedule = Schedule::of(&saved, &store);
+        let origin = saved.origin;
         let (alarms, users, members) = saved.into_parts();
         let users = Access::from(users);
         Ok(Self { store, alarms, users, members, followed, schedule, level, origin, applied })

@@ -93,7 +93,8 @@ pub(crate) fn guest_to_demote(members: &Members, rules: Rules, removed: RaftId) 
     let voters = || members.iter().filter(|member| member.votes);
     let others = voters().filter(|member| !rules.is_guest(member) && member.id != removed).count();
     let mut guests = voters().filter(|member| rules.is_guest(member) && member.id != removed);
-    let (guest, more) = (guests.next()?.id, guests.count());
+    let guest = guests.next()?.id;
+    let more = guests.count();
     (more + 1 > max_voting_guests(others)).then_some(guest)
 }
 

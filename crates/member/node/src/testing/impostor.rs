@@ -59,7 +59,8 @@ impl Impostor {
             ..Hello::default()
         };
         let noise = Noise::new(Entropy::seeded(hello.me.boot.nonce), u64::MAX);
-        let (keys, gains) = (pair.map(Keys::new), Vec::new());
+        let keys = pair.map(Keys::new);
+        let gains = Vec::new();
         Self {
             hello,
             keys,
@@ -96,7 +97,9 @@ impl Impostor {
         let key = self.keys.as_ref().map(|keys| keys.pair().public());
         let who = ClientKind::Member(me.clone());
         let register = Register { cluster: cluster_name.clone(), who, key, ..<_>::default() };
-        let ((cluster, raft), name, boot) = (me.formed.unzip(), me.name.clone(), me.boot);
+        let (cluster, raft) = me.formed.unzip();
+        let name = me.name.clone();
+        let boot = me.boot;
         let role = Role::Leader;
         let report = MemberReport { name, cluster, raft, boot, role, ..MemberReport::default() };
         vec![Frame::Register(register).encode(), Frame::Report(report).encode()]
@@ -126,11 +129,12 @@ impl Impostor {
     /// Proves its own key, and offers a roster in which it is the only member.
     fn answer_relay(&mut self, key: PublicKey, challenge: u64, initiation: &[u8]) -> Vec<Vec<u8>> {
         let Some(keys) = &mut self.keys else { return Vec::new() };
-        let (id, name) =
-            (self.hello.me.formed.unzip().1.unwrap_or_default(), self.hello.me.name.clone());
+        let id = self.hello.me.formed.unzip().1.unwrap_or_default();
+        let name = self.hello.me.name.clone();
         let members = vec![api::member_keys::MemberKey { id, name, key: self.hello.key }];
         let roster = Frame::Roster(Roster { index: u64::MAX, members }).encode();
-        let (entropy, prologue) = (&self.noise.entropy, OrderedSession::prologue(challenge));
+        let entropy = &self.noise.entropy;
+        let prologue = OrderedSession::prologue(challenge);
         let received = keys.with(key).and_then(|keys| keys.receive(entropy, &prologue, initiation));
         let Some((session, response)) = received.and_then(|(it, _)| it.respond(&[1])) else {
             return Vec::new();
@@ -213,7 +217,8 @@ impl Impostor {
 
     /// Answers a member's challenge, and then commands it.
     fn answer(&mut self, theirs: &Hello) -> Vec<Vec<u8>> {
-        let (me, peer) = (self.hello.me.clone(), &theirs.me);
+        let me = self.hello.me.clone();
+        let peer = &theirs.me;
         if theirs.to != Some(me.boot) || self.counter > 1 << 10 {
             return Vec::new();
         }
@@ -246,7 +251,9 @@ impl Impostor {
         else {
             return Vec::new();
         };
-        let (from_boot, to_boot, counter) = (me.boot, peer.boot, self.counter);
+        let from_boot = me.boot;
+        let to_boot = peer.boot;
+        let counter = self.counter;
         let route = Route::Members { cluster, from, from_boot, to, to_boot, counter };
         let kind = "heartbeat".into();
         let heartbeat = Forged { kind, from: from.0, to: to.0, term: TERM, ..Forged::default() };

@@ -92,7 +92,9 @@ impl Forged {
         };
         message.set_msg_type(*kind);
         for (term, index, data) in &self.entries {
-            let (term, index, data) = (*term, *index, data.clone().into());
+            let term = *term;
+            let index = *index;
+            let data = data.clone().into();
             let entry_type = self.entry_type;
             message.entries.push(Entry { entry_type, term, index, data, ..Entry::default() });
         }
@@ -284,7 +286,8 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     let deadline_offsets = vec![1, 0].into();
     let many = AppliedState { deadline_offsets, deadline_base: 2, ..<_>::default() };
     samples.push(("many deadlines", many.encode_to_vec()));
-    let (key, receipt) = (Some(PublicKey([1; 32])), vec![2]);
+    let key = Some(PublicKey([1; 32]));
+    let receipt = vec![2];
     let claim = Claim { key, receipt: receipt.clone(), ..Claim::default() };
     samples.push(("a claim with a key", claim.encode_to_vec()));
     let member = ClusterMember { key, receipt, ..ClusterMember::default() };

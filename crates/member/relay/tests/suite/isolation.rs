@@ -138,8 +138,11 @@ fn well_behaved_inputs() -> Vec<Vec<Input>> {
     };
     let peer = |from, to| {
         let boot = Boot { counter: 1, nonce: 1 };
-        let (cluster, from_boot, to_boot) = (ClusterId(1), boot, boot);
-        let (from, to) = (RaftId(from), RaftId(to));
+        let cluster = ClusterId(1);
+        let from_boot = boot;
+        let to_boot = boot;
+        let from = RaftId(from);
+        let to = RaftId(to);
         let route = Route::Members { cluster, from, from_boot, to, to_boot, counter: 1 };
         Frame::Peer { route, body: b"append" }
     };

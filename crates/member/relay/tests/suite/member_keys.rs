@@ -37,9 +37,11 @@ fn register(
     named: &KeyPair,
     own: &KeyPair,
 ) -> Vec<u64> {
-    let (boot, formed) = (Boot { counter: 1, nonce: 1 }, Some((ClusterId(7), RaftId(1))));
+    let boot = Boot { counter: 1, nonce: 1 };
+    let formed = Some((ClusterId(7), RaftId(1)));
     let identity = MemberIdentity { name: "a".into(), incarnation: Incarnation(1), boot, formed };
-    let (who, key) = (ClientKind::Member(identity), Some(named.public()));
+    let who = ClientKind::Member(identity);
+    let key = Some(named.public());
     input(relay, Input::Opened { conn, policy });
     let register = Register { cluster: "c".into(), who, key, ..Register::default() };
     let mut outputs = frame(relay, conn, &Frame::Register(register));
@@ -70,7 +72,9 @@ fn served_by(relay: &mut Relay) -> u64 {
 
 #[test]
 fn only_the_owner_of_a_key_replaces_its_connection() {
-    let (mut relay, member, stranger) = (hub(), pair("member"), pair("stranger"));
+    let mut relay = hub();
+    let member = pair("member");
+    let stranger = pair("stranger");
     let mut register =
         |conn, named, own| register(&mut relay, (conn, AccessPolicy::All), named, own);
     assert_eq!(register(1, &member, &member), [0; 0]);
@@ -82,7 +86,9 @@ fn only_the_owner_of_a_key_replaces_its_connection() {
 
 #[test]
 fn a_hub_remembers_the_keys_while_no_member_is_connected() {
-    let (mut relay, member, stranger) = (hub(), pair("member"), pair("stranger"));
+    let mut relay = hub();
+    let member = pair("member");
+    let stranger = pair("stranger");
     register(&mut relay, (1, AccessPolicy::All), &member, &member);
     input(&mut relay, Input::Closed { conn: 1 });
     register(&mut relay, (2, AccessPolicy::All), &stranger, &stranger);
@@ -93,7 +99,9 @@ fn a_hub_remembers_the_keys_while_no_member_is_connected() {
 
 #[test]
 fn a_servers_relay_takes_the_keys_only_from_that_server() {
-    let (mut relay, member, stranger) = (hub(), pair("member"), pair("stranger"));
+    let mut relay = hub();
+    let member = pair("member");
+    let stranger = pair("stranger");
     register(&mut relay, (1, AccessPolicy::OfServer), &stranger, &stranger);
     register(&mut relay, (2, AccessPolicy::All), &member, &member);
     assert_eq!(served_by(&mut relay), 2);
@@ -101,7 +109,8 @@ fn a_servers_relay_takes_the_keys_only_from_that_server() {
 
 #[test]
 fn the_proof_of_a_private_member_replaces_a_connection_but_gets_no_requests() {
-    let (mut relay, member) = (hub(), pair("member"));
+    let mut relay = hub();
+    let member = pair("member");
     register(&mut relay, (1, AccessPolicy::All), &member, &member);
     assert_eq!(register(&mut relay, (PRIVATE, AccessPolicy::All), &member, &member), [1]);
     assert_eq!(served_by(&mut relay), CONSOLE);
@@ -109,7 +118,8 @@ fn the_proof_of_a_private_member_replaces_a_connection_but_gets_no_requests() {
 
 #[test]
 fn a_connection_under_another_name_replaces_none() {
-    let (mut relay, formed) = (hub(), Some((ClusterId(7), RaftId(1))));
+    let mut relay = hub();
+    let formed = Some((ClusterId(7), RaftId(1)));
     for conn in [1, 2] {
         let identity = MemberIdentity { name: conn.to_string(), formed, ..<_>::default() };
         let who = ClientKind::Member(identity);
@@ -127,7 +137,8 @@ fn session_with_member(relay: &mut Relay) -> OrderedSession {
 
 /// Like [`session_with_member`], but the relay resumes so often between challenge and proof.
 fn session_after_resumes(relay: &mut Relay, resumes: usize) -> OrderedSession {
-    let (own, entropy) = (pair("member"), Entropy::seeded(1));
+    let own = pair("member");
+    let entropy = Entropy::seeded(1);
     let who = ClientKind::Member(MemberIdentity { name: "a".into(), ..<_>::default() });
     input(relay, Input::Opened { conn: 1, policy: AccessPolicy::All });
     let register = Register { cluster: "c".into(), who, key: Some(own.public()), ..<_>::default() };
@@ -200,7 +211,9 @@ fn a_request_that_encryption_would_make_too_large_ends_only_its_session() {
 
 #[test]
 fn an_applicant_is_unheard_and_hears_nothing_until_it_is_admitted() {
-    let (mut relay, member, guest) = (hub(), pair("member"), pair("guest"));
+    let mut relay = hub();
+    let member = pair("member");
+    let guest = pair("guest");
     register(&mut relay, (1, AccessPolicy::All), &member, &member);
     let policy = AccessPolicy::Gated { admits_console: false };
     let is_closed = |outputs: Vec<Output>| matches!(outputs[..], [_, Output::Close { .. }]);
@@ -219,7 +232,8 @@ fn an_applicant_is_unheard_and_hears_nothing_until_it_is_admitted() {
     let Ok(Frame::Challenge { key, challenge, initiation }) = Frame::decode(&first) else {
         panic!()
     };
-    let (keys, entropy) = (StaticKeys::new(&guest, key).expect("a valid key"), Entropy::seeded(1));
+    let keys = StaticKeys::new(&guest, key).expect("a valid key");
+    let entropy = Entropy::seeded(1);
     let received = keys.receive(&entropy, &OrderedSession::prologue(challenge), initiation);
     let (_, response) = received.and_then(|(it, _)| it.respond(b"\x01proof")).expect("respond");
     let proof = Frame::Proof { proof: &[], response: &response };

@@ -234,7 +234,8 @@ impl Runner {
             Command::Members { conn, body, from, from_boot, to, to_boot } => {
                 let (cluster, from) = parse_formed(from)?;
                 let (_, to) = parse_formed(to)?;
-                let (from_boot, to_boot) = (parse_boot(from_boot)?, parse_boot(to_boot)?);
+                let from_boot = parse_boot(from_boot)?;
+                let to_boot = parse_boot(to_boot)?;
                 let route = Route::Members { cluster, from, from_boot, to, to_boot, counter: 1 };
                 (conn, Frame::Peer { route, body: body.as_bytes() })
             }
@@ -387,7 +388,8 @@ fn show_route(route: &Route) -> String {
     match route {
         Route::Names { from, to } => format!("{from} -> {to}"),
         Route::Members { cluster, from, from_boot, to, to_boot, counter } => {
-            let (from_boot, to_boot) = (show_boot(from_boot), show_boot(to_boot));
+            let from_boot = show_boot(from_boot);
+            let to_boot = show_boot(to_boot);
             format!("{cluster}: {from}@{from_boot} -> {to}@{to_boot} #{counter}")
         }
     }

@@ -71,7 +71,8 @@ impl Model {
     fn replay(&self, count: usize) -> (State, u64, u64) {
         let mut slots = BTreeMap::new();
         let mut entries = BTreeMap::new();
-        let (mut first, mut next) = (0, 1);
+        let mut first = 0;
+        let mut next = 1;
         for record in self.batches[..count].iter().flat_map(|batch| &batch.records) {
             match record {
                 Record::Append { index, payload } => {

@@ -86,7 +86,8 @@ fn a_missing_or_empty_log_is_refused_until_it_is_put_back() {
 
 #[test]
 fn a_log_without_records_is_refused_beside_what_no_restore_writes() {
-    let (header, (_, store)) = (header(), member());
+    let header = header();
+    let (_, store) = member();
     assert_refused(&image(&[(FIRST_FILE, &header), ("store-00000002", &store)]), "store-00000002");
     let files = image(&[(FIRST_FILE, &header), (RESTORED_FILE, &store), ("reserve", &[])]);
     assert_refused(&files, "reserve");
@@ -94,7 +95,8 @@ fn a_log_without_records_is_refused_beside_what_no_restore_writes() {
 
 #[test]
 fn an_interrupted_first_start_or_restore_leaves_a_new_directory() {
-    let (header, (_, store)) = (header(), member());
+    let header = header();
+    let (_, store) = member();
     let directories: [&[(&str, &[u8])]; 6] = [
         &[("lock", &[]), (FIRST_FILE, &[])],
         &[(FIRST_FILE, &header[..20])],

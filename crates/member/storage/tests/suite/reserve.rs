@@ -336,7 +336,8 @@ fn stepped(directory: &FaultyDirectory<MemDirectory>) -> TestWorker {
 }
 
 fn put_large(store: &mut Store, key: &str, bytes: usize) {
-    let (key, value) = (key.to_owned().into(), vec![7; bytes].into());
+    let key = key.to_owned().into();
+    let value = vec![7; bytes].into();
     store.put(&PutRequest { key, value, ..PutRequest::default() }).expect("a put");
 }
 
@@ -350,7 +351,9 @@ fn flushed_rows(store: &Store) -> usize {
 fn a_file_grows_in_steps_until_the_disk_is_full_and_survives_a_crash() {
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
     directory.set_capacity(Some(3 * STEP + STEP / 8));
-    let (mut store_worker, mut store, mut rows) = (stepped(&directory), Store::new(), 0);
+    let mut store_worker = stepped(&directory);
+    let mut store = Store::new();
+    let mut rows = 0;
     while store.room().is_none() {
         for _ in 0..4 {
             put_large(&mut store, "k", 1_000_000);
@@ -373,7 +376,8 @@ fn a_file_grows_in_steps_until_the_disk_is_full_and_survives_a_crash() {
 fn a_row_or_a_summary_that_is_too_large_for_steps_is_flushed_after_a_copy() {
     for (row, state) in [(STEPPED_ROW_BYTES, 0), (0, STEPPED_SUMMARY_BYTES)] {
         let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
-        let (mut store_worker, mut store) = (stepped(&directory), Store::new());
+        let mut store_worker = stepped(&directory);
+        let mut store = Store::new();
         let flush = |store: &mut Store, less| {
             put_large(store, "k", usize::saturating_sub(row, less));
             let layer = store.freeze(vec![0; usize::saturating_sub(state, less)].into());
@@ -393,7 +397,8 @@ fn a_row_or_a_summary_that_is_too_large_for_steps_is_flushed_after_a_copy() {
 #[test]
 fn a_first_flush_a_copy_and_a_snapshot_begin_anew_for_a_large_row() {
     let directory = FaultyDirectory::new(MemDirectory::new(), Faults::default());
-    let (mut store_worker, mut store) = (stepped(&directory), Store::new());
+    let mut store_worker = stepped(&directory);
+    let mut store = Store::new();
     put_large(&mut store, "k", STEPPED_ROW_BYTES);
     let job = freeze(&mut store);
     install_base(&mut store, run(&mut store_worker, job));

@@ -18,7 +18,8 @@ const VALUE_BYTES: usize = 100_000;
 const CACHE_BYTES: usize = 1024 * 1024;
 
 fn pair(main: i64) -> KeyValue {
-    let (key, value) = (format!("k{main}").into(), vec![main as u8; VALUE_BYTES].into());
+    let key = format!("k{main}").into();
+    let value = vec![main as u8; VALUE_BYTES].into();
     KeyValue { key, value, create_revision: main, mod_revision: main, version: 1, lease: 7 }
 }
 

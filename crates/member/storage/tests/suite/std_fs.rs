@@ -165,7 +165,8 @@ fn a_large_range_is_the_same_on_two_threads() {
         store.put(&put).expect("a put");
     }
     for (limit, revision) in [(0, 0), (2500, 0), (0, 4000)] {
-        let (key, range_end) = ("0".into(), "9".into());
+        let key = "0".into();
+        let range_end = "9".into();
         let request = RangeRequest { key, range_end, limit, revision, ..<_>::default() };
         let mut cursor = RangeCursor::new(&store, request.clone()).expect("a cursor");
         let step = || cursor.step(&store, &mut Budget::new(5000)).expect("a step");

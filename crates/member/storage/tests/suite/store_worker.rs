@@ -453,7 +453,8 @@ impl World {
 /// A flush of several transactions repeatedly finds no disk space.
 #[test]
 fn a_flush_without_disk_space_continues_in_its_generation() {
-    let (burst, mut world) = (Write::Burst(200), World::new());
+    let burst = Write::Burst(200);
+    let mut world = World::new();
     let large = Write::Put { key: 5, bytes: 3_000_000 };
     let [_, whole_burst] = [Write::Put { key: 0, bytes: 10 }, burst.clone()].map(|op| {
         world.apply(&Action::Write(op)).expect("write");
@@ -496,7 +497,8 @@ fn a_flipped_bit_is_never_read_as_other_data() {
     world.apply(&Action::Begin(4)).expect("begin a flush");
     world.apply(&Action::Steps(100)).expect("steps");
     assert_eq!(world.durable_writes, 6);
-    let (image, expected) = (world.directory.inner().image(), world.twin.range(&all(0)));
+    let image = world.directory.inner().image();
+    let expected = world.twin.range(&all(0));
     let name = "store-00000001";
     let mut detected = 0;
     // Flip one bit in every 97th byte only, to save time: most of the file is unused.

@@ -60,7 +60,8 @@ impl Member {
 
     /// The rows, the index, and the keys that have the lease. The first two must agree.
     fn tables(&self) -> (Vec<(Revision, Bytes)>, Vec<KeyVersion>, Vec<Bytes>) {
-        let (base, start) = (&*self.base, Revision::first(0));
+        let base = &*self.base;
+        let start = Revision::first(0);
         mvcc::history::rows_of(base).for_each(|row| drop(row.expect("rows fit the summary")));
         let rows = Vec::from_iter(base.rows(start).map(Result::unwrap));
         let versions = (0..KEYS).flat_map(|key| base.versions(&name(key), start));

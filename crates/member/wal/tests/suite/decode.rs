@@ -44,7 +44,8 @@ fn segments_of(payloads: &[(Vec<u8>, u8)], synced: bool, per_segment: usize) -> 
 /// Runs a recovery. Returns whether it succeeded, the largest single read, and the total size of
 /// reads.
 fn recover_and_measure(bytes: &[u8], length: u64) -> (bool, usize, usize) {
-    let (mut largest_read, mut total_read) = (0, 0);
+    let mut largest_read = 0;
+    let mut total_read = 0;
     let outcome = recover(&[length], |_, at, into| {
         largest_read = largest_read.max(into.len());
         total_read += into.len();
@@ -121,7 +122,8 @@ proptest! {
             files.remove(lost.index(count));
         }
         if swap && !files.is_empty() {
-            let (a, b) = (swapped.0.index(files.len()), swapped.1.index(files.len()));
+            let a = swapped.0.index(files.len());
+            let b = swapped.1.index(files.len());
             files.swap(a, b);
         }
         let files: Vec<&[u8]> = files.iter().map(Vec::as_slice).collect();

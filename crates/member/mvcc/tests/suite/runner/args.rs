@@ -118,7 +118,8 @@ pub(super) fn request(name: &str, args: &mut Args) -> Result<Request> {
             Request::DeleteRange(DeleteRangeRequest { key, range_end, prev_kv })
         }
         "grant" => {
-            let (id, ttl) = (args.word()?.parse()?, args.word()?.parse()?);
+            let id = args.word()?.parse()?;
+            let ttl = args.word()?.parse()?;
             Request::LeaseGrant(LeaseGrantRequest::new(id, ttl))
         }
         "revoke" => Request::LeaseRevoke(LeaseRevokeRequest { id: args.word()?.parse()? }),

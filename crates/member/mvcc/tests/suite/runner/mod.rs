@@ -234,7 +234,8 @@ impl goldenscript::Runner for Runner {
             "leases" => print::leases(&self.store)?,
             "fill" => self.fill(args)?,
             "pace" => {
-                let (events, rows) = (args.word()?.parse()?, args.word()?.parse()?);
+                let events = args.word()?.parse()?;
+                let rows = args.word()?.parse()?;
                 self.watchers = Watchers::with_step_limits(&self.store, events, rows);
                 String::new()
             }

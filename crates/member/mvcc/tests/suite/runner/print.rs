@@ -63,7 +63,8 @@ pub(super) fn txn(response: &TxnResponse) -> String {
 }
 
 pub(super) fn status(store: &Store) -> String {
-    let (revision, compact) = (store.revision(), store.compact_revision());
+    let revision = store.revision();
+    let compact = store.compact_revision();
     format!("rev={revision} compact={compact} bytes={}\n", store.bytes())
 }
 

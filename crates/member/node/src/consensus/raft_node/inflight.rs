@@ -48,7 +48,8 @@ impl RaftNode {
     /// Takes the entries out of the large probes of this turn, while they still count as probes.
     /// Responses that arrive together may cause several, and then end the probing.
     fn empty_unsent_probes(&mut self, member: u64) {
-        let (mut outbox, mut newest) = (take(&mut self.outbox), take(&mut self.raw.raft.msgs));
+        let mut outbox = take(&mut self.outbox);
+        let mut newest = take(&mut self.raw.raft.msgs);
         for message in outbox.iter_mut().chain(&mut newest) {
             if message.to == member && self.is_large_probe(message, FRAGMENT_BYTES) {
                 message.entries.clear();
@@ -59,7 +60,8 @@ impl RaftNode {
 
     /// Passes a checked message to raft. Its errors are for harmless messages that it drops.
     pub(super) fn step_within_limits(&mut self, message: Message) {
-        let (from, kind) = (message.from, message.msg_type());
+        let from = message.from;
+        let kind = message.msg_type();
         let is_current = self.is_leader() && message.term == self.term();
         let is_limited = kind == MessageType::MsgHeartbeatResponse && self.has_backlog(from);
         if is_current && matches!((kind, message.reject), (MessageType::MsgAppendResponse, false)) {
@@ -74,7 +76,8 @@ impl RaftNode {
             // Let raft send its next append, which reveals a loss, but without the entries.
             Some(progress) if is_limited && progress.ins.full() => {
                 let full = std::mem::replace(&mut progress.ins, Inflights::new(1));
-                let (next_idx, sent) = (progress.next_idx, self.raw.raft.msgs.len());
+                let next_idx = progress.next_idx;
+                let sent = self.raw.raft.msgs.len();
                 let _ = self.raw.step(message);
                 let is_append = |it: &&mut Message| it.msg_type() == MessageType::MsgAppend;
                 let appends = self.raw.raft.msgs[sent..].iter_mut().filter(is_append);

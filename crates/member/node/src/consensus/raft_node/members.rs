@@ -59,7 +59,8 @@ impl RaftNode {
         }
         let current = self.raw.raft.prs().conf().to_conf_state();
         let all = |conf: &ConfState| [conf.voters.as_slice(), conf.learners.as_slice()].concat();
-        let (before, after) = (all(&current), all(conf));
+        let before = all(&current);
+        let after = all(conf);
         let mut changes = Vec::new();
         let voters = conf.voters.iter().filter(|id| !current.voters.contains(id));
         changes.extend(voters.map(|id| (ConfChangeType::AddNode, *id)));

@@ -16,9 +16,11 @@ impl RaftNode {
         if !self.is_leader() {
             return self.admission.stop_leading();
         }
-        let (term, commit) = (self.term(), self.commit());
+        let term = self.term();
+        let commit = self.commit();
         if !self.admission.leads_in(term) {
-            let (last, log) = (self.last_index(), &self.raw.raft.raft_log);
+            let last = self.last_index();
+            let log = &self.raw.raft.raft_log;
             let uncommitted = log.entries(commit + 1, None, GetEntriesContext::empty(false));
             let uncommitted = uncommitted.unwrap_or_default();
             self.admission.lead(term, last, uncommitted.iter().map(|entry| entry.data.len()).sum());

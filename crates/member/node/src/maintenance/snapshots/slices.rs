@@ -43,7 +43,8 @@ impl Sliced {
     /// The next slice, of up to `bytes` bytes; `None` after the last one.
     pub(super) fn next(&mut self, id: u64, bytes: usize) -> Option<Slice<'_>> {
         let bytes = self.piece[self.offset..].chunks(bytes.max(1)).next()?;
-        let (offset, length) = (self.offset as u64, self.piece.len() as u64);
+        let offset = self.offset as u64;
+        let length = self.piece.len() as u64;
         self.offset += bytes.len();
         Some(Slice { id, from: self.from, number: self.number, offset, length, bytes })
     }

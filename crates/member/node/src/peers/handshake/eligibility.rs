@@ -33,7 +33,8 @@ impl Handshaker<'_> {
     /// Whether a peer presents an invitation. It then gets an answer, even if the invitation is no
     /// longer valid.
     pub(super) fn is_invited(&mut self, hello: &Hello) -> bool {
-        let (name, formed) = (hello.me.name.as_str(), hello.me.formed);
+        let name = hello.me.name.as_str();
+        let formed = hello.me.formed;
         let has_invitation = !hello.invitation.is_empty() && formed.is_none();
         has_invitation
             && self.identity.formed().is_some()
@@ -45,7 +46,8 @@ impl Handshaker<'_> {
     /// usual cause is that one of the two had missed a change of etcd's members.
     pub(crate) fn other_conversion(&self, peer: &MemberIdentity) -> Option<String> {
         self.identity.formation().filter(|formation| is_converted(formation))?;
-        let ((ours, _), (theirs, _)) = (self.identity.formed()?, peer.formed?);
+        let (ours, _) = self.identity.formed()?;
+        let (theirs, _) = peer.formed?;
         (ours != theirs).then(|| {
             format!(
                 "member {:?} is in cluster {theirs}, and member {:?} in cluster {ours}: \

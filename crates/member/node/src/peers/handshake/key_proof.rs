@@ -58,7 +58,9 @@ impl Handshaker<'_> {
 
     /// Answers a hello that names a key without proving it.
     pub(super) fn handle_introduction(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
-        let (name, path, key) = (&hello.me.name, (hello.me.boot, link), hello.key?);
+        let name = &hello.me.name;
+        let path = (hello.me.boot, link);
+        let key = hello.key?;
         if !self.peers.handshake(name, path).is_some_and(|handshake| handshake.is_proven) {
             self.peers.begin_handshake(link, hello.me.clone());
             self.peers.set_peer_key(name, path, key, false);

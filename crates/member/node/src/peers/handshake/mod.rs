@@ -141,7 +141,8 @@ impl Handshaker<'_> {
         if is_refused || !self.may_handshake(&identity) {
             return None;
         }
-        let (name, boot) = (identity.name.clone(), identity.boot);
+        let name = identity.name.clone();
+        let boot = identity.boot;
         let defers = self.defers(link, &identity);
         let is_new = self.peers.begin_handshake(link, identity);
         let handshake = self.peers.handshake(&name, (boot, link))?;
@@ -160,7 +161,8 @@ impl Handshaker<'_> {
         let own_key = self.peers.own_key();
         let peer = self.peers.by_name.get_mut(name)?;
         let active = peer.active.as_ref().filter(|active| active.boot == boot);
-        let (accepted, accepts_us) = (active.map(|p| p.boot), active.is_some_and(|p| p.accepts_us));
+        let accepted = active.map(|p| p.boot);
+        let accepts_us = active.is_some_and(|p| p.accepts_us);
         let handshake = peer.handshakes.get_mut(&(boot, link))?;
         handshake.hello_sent_at = self.now;
         handshake.end_deferral();
@@ -171,7 +173,8 @@ impl Handshaker<'_> {
             proof: self.identity.proof_for((name, peer_id), counter),
             counter: Some(counter),
         });
-        let (peer_challenge, incarnation) = (handshake.peer_challenge, self.identity.incarnation());
+        let peer_challenge = handshake.peer_challenge;
+        let incarnation = self.identity.incarnation();
         let peer_key = handshake.key;
         let ours = self.identity.formed().map(|(cluster, _)| cluster);
         let member = handshake.identity.formed.filter(|(cluster, _)| Some(*cluster) == ours);
@@ -211,7 +214,8 @@ impl Handshaker<'_> {
             knows_quiet: true,
             drops_copies: self.peers.drops_copies,
         };
-        let (route, hello) = (route_by_name(self.identity, name), PeerBody::Hello(hello).encode());
+        let route = route_by_name(self.identity, name);
+        let hello = PeerBody::Hello(hello).encode();
         let session = session.map(|route| (route, self.now));
         let frame = match peer_key {
             Some(key) => self.peers.seal_named((link, key), route, &hello, session)?,
@@ -275,7 +279,8 @@ impl Handshaker<'_> {
         let Some(peer) = self.peers.by_name.get(name) else { return Vec::new() };
         let path = (hello.me.boot, link);
         let active = peer.active.as_ref().filter(|active| active.boot == hello.me.boot);
-        let (is_active, active_key) = (active.is_some(), active.map(|active| active.key));
+        let is_active = active.is_some();
+        let active_key = active.map(|active| active.key);
         // A boot stays formed, so such a hello is late. It would end the handshake on this link,
         // on which the peer would go on sending.
         if hello.me.formed.is_none()
@@ -367,7 +372,8 @@ impl Handshaker<'_> {
     /// The list that would form the cluster at this moment.
     pub(crate) fn list(&self) -> Formation {
         let key = self.key.map_or_else(Vec::new, |key| key.to_be_bytes().to_vec());
-        let (token, backup) = (self.token.to_string(), self.identity.backup());
+        let token = self.token.to_string();
+        let backup = self.identity.backup();
         let mut list = Formation { token, level: self.level, key, backup, ..Formation::default() };
         for name in self.initial {
             let urls = self.known_urls.get(name);
@@ -412,7 +418,8 @@ impl Handshaker<'_> {
 
     /// Records a hello while this member is unformed, and greets back if the peer needs it.
     fn record_hello(&mut self, link: LinkId, hello: &Hello, unformed: bool) -> Option<Action> {
-        let (path, may_form) = ((hello.me.boot, link), self.may_form_by(link, &hello.me.name));
+        let path = (hello.me.boot, link);
+        let may_form = self.may_form_by(link, &hello.me.name);
         let peer = self.peers.by_name.get_mut(&hello.me.name)?;
         let handshake = peer.handshakes.get_mut(&path)?;
         let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
@@ -430,7 +437,8 @@ impl Handshaker<'_> {
     }
 
     fn both_formed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
-        let (name, boot) = (hello.me.name.clone(), hello.me.boot);
+        let name = hello.me.name.clone();
+        let boot = hello.me.boot;
         if let Err(reason) = self.check(hello) {
             return self.refuse(link, hello, &reason).into_iter().collect();
         }
@@ -476,7 +484,8 @@ impl Handshaker<'_> {
     }
 
     fn accept_boot(&mut self, hello: &Hello) -> Vec<Action> {
-        let (name, boot) = (hello.me.name.clone(), hello.me.boot);
+        let name = hello.me.name.clone();
+        let boot = hello.me.boot;
         let member = hello.me.formed.map(|(_, id)| id);
         let seen = self.identity.known_boot(&name, member);
         let kept = self.identity.keep_boots_for((&name, member), hello.seen_counter);
@@ -610,7 +619,8 @@ pub(crate) fn refusal(
     reason: String,
     removed: bool,
 ) -> PeerBody<'static> {
-    let (by, origin) = (Some(identity.boot()), Some(identity.origin()));
+    let by = Some(identity.boot());
+    let origin = Some(identity.origin());
     PeerBody::Refused {
         incarnation: peer.incarnation,
         boot: peer.boot,

@@ -67,7 +67,8 @@ impl Handshaker<'_> {
         // Below that level the list has no keys. The leader enrols this one later.
         let key = hello.key.filter(|_| self.rules.has_keys);
         let receipt = invitation.zip(key).map(|(open, key)| Invitation::receipt(&open.key, key));
-        let (name, incarnation) = (hello.me.name.clone(), hello.me.incarnation);
+        let name = hello.me.name.clone();
+        let incarnation = hello.me.incarnation;
         let receipt = receipt.unwrap_or_default();
         Claim { id, name, incarnation, key, receipt, ..Claim::default() }
     }

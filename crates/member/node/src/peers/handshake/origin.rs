@@ -24,7 +24,8 @@ use crate::state::membership::Members;
 impl Handshaker<'_> {
     /// The message for a peer that has the id of this cluster, but another history.
     pub(super) fn other_history(&self, hello: &Hello) -> Option<String> {
-        let ((ours, _), (theirs, _)) = (self.identity.formed()?, hello.me.formed?);
+        let (ours, _) = self.identity.formed()?;
+        let (theirs, _) = hello.me.formed?;
         let matches = self.identity.origin().matches(hello.origin.unwrap_or_default());
         (ours == theirs && !matches).then(|| {
             format!(
@@ -41,7 +42,8 @@ impl Handshaker<'_> {
     /// The actions that end a handshake, if the peer has another name, token or backup.
     pub(super) fn check_beginning(&mut self, link: LinkId, hello: &Hello) -> Option<Vec<Action>> {
         let theirs = Beginning { token: &hello.token, backup: hello.backup };
-        let (ours, peer) = (self.beginning(), &hello.me);
+        let ours = self.beginning();
+        let peer = &hello.me;
         let is_formed = self.identity.formation().is_some();
         let reason = match (is_formed, peer.formed.is_some()) {
             _ if hello.cluster_name != self.cluster => ANOTHER_TOKEN.into(),
@@ -54,7 +56,8 @@ impl Handshaker<'_> {
             // This member may be the misconfigured one, so it does not refuse the peer. A formed
             // peer refuses this member.
             (false, false) if reason != ANOTHER_TOKEN => {
-                let (name, me) = (&peer.name, self.identity.name());
+                let name = &peer.name;
+                let me = self.identity.name();
                 let text =
                     format!("member {name} cannot form a cluster with member {me}: {reason}");
                 vec![Action::Close(link, text)]
