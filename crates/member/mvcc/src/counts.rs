@@ -76,11 +76,12 @@ impl Counts {
         Self { buckets, pending: Vec::new(), max_keys: KEYS_MAX }
     }
 
-    /// Decodes the counts that a base has saved. If it has none, all keys have to be counted.
+    /// Decodes the counts that a base has saved. If it has no valid ones, all keys have to be
+    /// counted.
     pub(crate) fn decode(bytes: &Bytes) -> Self {
         let saved = SavedCounts::decode(bytes.clone()).unwrap_or_default().buckets;
         let mut counts = Self::empty();
-        if saved.iter().any(|bucket| bucket.first == LOWEST_KEY) {
+        if saved.iter().map(|bucket| &bucket.first).min() == Some(&LOWEST_KEY) {
             for SavedBucket { first, keys, valid_from } in saved {
                 counts.buckets.insert(first, Bucket { keys: Some(keys), valid_from });
             }
@@ -295,6 +296,15 @@ mod tests {
         let key = |number| format!("key-{number:05}").into();
         let request = DeleteRangeRequest { key: key(from), range_end: key(to), prev_kv: false };
         store.delete_range(&request).unwrap();
+    }
+
+    #[test]
+    fn saved_counts_with_a_bucket_below_the_lowest_key_are_counted_again() {
+        let bucket = |first| SavedBucket { first, keys: 1, valid_from: 0 };
+        let decode = |buckets| Counts::decode(&SavedCounts { buckets }.encode_to_vec().into());
+        assert!(decode(vec![bucket(LOWEST_KEY), bucket("a".into())]).pending.is_empty());
+        let counts = decode(vec![bucket(Bytes::new()), bucket(LOWEST_KEY)]);
+        assert_eq!((counts.buckets.len(), counts.pending), (1, vec![LOWEST_KEY]));
     }
 
     /// Compares the counts at a revision with a scan of all keys.

@@ -22,6 +22,7 @@ impl Alarms {
     /// The alarms from a backup or an older format.
     pub(crate) fn from_list(mut alarms: Vec<AlarmMember>) -> Self {
         api::sort::by(&mut alarms, Ord::cmp);
+        alarms.dedup();
         Self { raised: alarms, for_disk: Vec::new() }
     }
 
@@ -163,6 +164,13 @@ mod tests {
     use api::kv::PutRequest;
 
     use super::*;
+
+    #[test]
+    fn an_imported_list_has_each_alarm_once() {
+        let alarm = |member_id| AlarmMember { member_id, alarm: AlarmType::NoSpace.into() };
+        let alarms = Alarms::from_list(vec![alarm(2), alarm(1), alarm(2)]);
+        assert_eq!(alarms.members_with(AlarmType::NoSpace).collect::<Vec<_>>(), [1, 2]);
+    }
 
     #[test]
     fn a_corrupt_cluster_refuses_changes_of_data_but_not_of_users() {
