@@ -194,6 +194,7 @@ impl Flush {
         let mut count = 0;
         let mut bytes = 0;
         for (at, row) in rows.iter().take(limit) {
+            debug_assert!(at.main <= self.layer.revision, "the summary would not cover this row");
             if self.layer.omits(&row.key, *at) {
                 // The flush that has failed may have committed this row.
                 bytes += purge_version(writer, &row.key, KeyVersion::of(*at, row))? as usize;

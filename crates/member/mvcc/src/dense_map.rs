@@ -73,9 +73,11 @@ impl<K: Ord + Copy, V: Copy> DenseMap<K, V> {
             let half = CHUNK_ENTRIES / 2;
             let keys = chunk.keys.split_off(half);
             let values = chunk.values.split_off(half);
+            debug_assert!(chunk.keys.is_sorted_by(|a, b| a < b));
             chunk.shrink();
             self.chunks.insert(index + 1, Chunk { keys, values });
         }
+        debug_assert!(self.is_valid_around(index));
     }
 
     /// Removes an entry, and returns its value.
@@ -91,7 +93,15 @@ impl<K: Ord + Copy, V: Copy> DenseMap<K, V> {
         } else if chunk.keys.capacity() > chunk.keys.len() + 2 * GROWTH_ENTRIES {
             chunk.shrink();
         }
+        debug_assert!(self.is_valid_around(index));
         Some(value)
+    }
+
+    /// Whether the chunk at `index` and its neighbours have entries, and follow each other.
+    fn is_valid_around(&self, index: usize) -> bool {
+        let near = || self.chunks[index.saturating_sub(1)..].iter().take(3);
+        near().all(|chunk| !chunk.keys.is_empty() && chunk.keys.len() == chunk.values.len())
+            && near().is_sorted_by(|a, b| a.keys.last() < b.keys.first())
     }
 
     /// The index of the chunk to which a key belongs; 0 if there is none.

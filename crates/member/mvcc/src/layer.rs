@@ -86,7 +86,8 @@ impl Layer {
 
     /// Removes the newest change, and returns its row.
     pub(crate) fn pop(&mut self) -> Option<KeyValue> {
-        let (_, row) = self.rows.pop()?;
+        let (at, row) = self.rows.pop()?;
+        debug_assert_eq!(self.version(&row.key, i64::MAX).map(|newest| newest.at), Some(at));
         self.bytes -= encode::row_bytes(&row);
         self.footprint -= footprint_of(&row);
         if let Some(versions) = self.keys.get_mut(&row.key) {
@@ -95,6 +96,7 @@ impl Layer {
                 self.keys.remove(&row.key);
             }
         }
+        debug_assert!(!self.rows.is_empty() || self.is_consistent());
         Some(row)
     }
 

@@ -136,6 +136,7 @@ fn update<V: Default>(
     if is_reshaped {
         rebalance(tree);
     }
+    debug_assert!(tree.as_ref().is_none_or(|node| node.is_valid_with_children()));
     is_reshaped
 }
 
@@ -183,11 +184,27 @@ impl<V> Node<V> {
     /// Derives the height and the reach from the children.
     fn summarize(&mut self) {
         self.height = 1 + height(&self.children[0]).max(height(&self.children[1]));
-        let reaches = self.children.iter().flatten().map(|child| &child.reach);
-        let reach = reaches.fold(&self.interval.1, Ord::max);
+        let reach = self.furthest_end();
         if *reach != self.reach {
             self.reach = reach.clone();
         }
+    }
+
+    fn furthest_end(&self) -> &RangeEnd {
+        let reaches = self.children.iter().flatten().map(|child| &child.reach);
+        reaches.fold(&self.interval.1, Ord::max)
+    }
+
+    /// Whether the invariants hold for the nodes that a rotation here changes.
+    fn is_valid_with_children(&self) -> bool {
+        self.is_valid() && self.children.iter().flatten().all(|child| child.is_valid())
+    }
+
+    fn is_valid(&self) -> bool {
+        let [earlier, later] = self.children.each_ref().map(height);
+        earlier.abs_diff(later) <= 1
+            && self.height == 1 + earlier.max(later)
+            && self.reach == *self.furthest_end()
     }
 }
 

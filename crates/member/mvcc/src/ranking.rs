@@ -144,6 +144,7 @@ impl Ranking {
                 }
                 self.sift = self.sift_once(sift, store, budget)?;
             }
+            debug_assert!(self.precedes_cutoff(store));
             let bytes = self.key_bytes + if self.keys_only { 0 } else { self.value_bytes };
             if self.heap.len() <= self.limit && bytes <= room {
                 return Ok(true);
@@ -175,10 +176,20 @@ impl Ranking {
         Some((last.key, last.version))
     }
 
+    /// Whether the root of the settled heap precedes the cutoff. Values that are cut would have to
+    /// be read from the disk, so they count as in order.
+    fn precedes_cutoff(&self, store: &Store) -> bool {
+        let Some((root, cutoff)) = self.heap.first().zip(self.cutoff.as_ref()) else { return true };
+        root.is_cut
+            || cutoff.is_cut
+            || self.precedes(cutoff, root, store, &mut Budget::unlimited()) == Ok(false)
+    }
+
     fn pop(&mut self) -> Option<Candidate> {
         let last = (!self.heap.is_empty()).then(|| self.heap.swap_remove(0))?;
         self.key_bytes -= last.key.len() + PAIR_BYTES;
         self.value_bytes -= last.value.len();
+        debug_assert!(!self.heap.is_empty() || self.key_bytes + self.value_bytes == 0);
         self.sift = (self.heap.len() > 1).then_some(Sift::Down(0));
         Some(last)
     }

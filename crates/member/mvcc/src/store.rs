@@ -194,6 +194,7 @@ impl Store {
             purges: false,
         };
         self.flushing = Some(layer.clone());
+        debug_assert!(self.are_layers_in_order());
         Some(layer)
     }
 
@@ -241,11 +242,26 @@ impl Store {
         // If the flush job still holds a reference to the layer, dropping that frees it instead.
         self.flushed.extend(flushed.and_then(|layer| Arc::into_inner(layer.changes)));
         self.base = Some(base);
+        debug_assert!(self.are_layers_in_order());
     }
 
     /// Reads the same contents through a newer reader. A flush in progress stays so.
     pub fn renew_base(&mut self, base: SharedBase) {
         self.base = Some(base);
+        debug_assert!(self.are_layers_in_order());
+    }
+
+    /// Whether each part of the history begins after the end of the one before it.
+    fn are_layers_in_order(&self) -> bool {
+        let begins_after = |layer: &Layer, end: i64| {
+            layer.rows(Revision::first(0)).first().is_none_or(|(at, _)| at.main > end)
+        };
+        let base_end = self.base().map_or(0, |base| base.summary().revision);
+        let flushing_end = self.flushing().map_or(base_end, |layer| layer.revision);
+        self.flushing().is_none_or(|layer| begins_after(&layer.changes, base_end))
+            && begins_after(&self.recent, flushing_end)
+            && base_end <= flushing_end
+            && flushing_end <= self.revision
     }
 
     /// Frees up to `rows` flushed changes. Dropping a whole layer at once would stall requests.

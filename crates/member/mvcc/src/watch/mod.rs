@@ -210,6 +210,10 @@ impl Watchers {
     /// Sends the current revision to the watches that asked for progress, are synced, and had no
     /// event since the last call. The caller decides how often (etcd: every ten minutes).
     pub fn notify_progress(&mut self, store: &Store) -> Result<()> {
+        debug_assert_eq!(
+            self.count,
+            self.sessions.values().map(|it| it.watches.len()).sum::<usize>()
+        );
         self.changed(store)?;
         let revision = store.revision();
         let all_sent = self.unmatched.is_none();
@@ -331,6 +335,7 @@ impl Watchers {
         let watch = self.sessions.get_mut(&key.0)?.watches.remove(&key.1)?;
         self.count -= 1;
         self.unlist(key, &watch);
+        debug_assert!(self.synced.len() + self.behind.len() <= self.count);
         Some(watch)
     }
 

@@ -93,6 +93,7 @@ impl Watchers {
         }
         state.watches.insert(id, watch);
         self.count += 1;
+        debug_assert!(self.synced.len() + self.behind.len() <= self.count);
         Ok(id)
     }
 

@@ -30,6 +30,7 @@ impl SyncedWatches {
     pub(super) fn matching(&self, key: &[u8]) -> Vec<(i64, WatchKey)> {
         let mut found = Vec::new();
         self.ranges.search(key, &|end| end.is_after(key), &mut |_, watches| {
+            debug_assert!(!watches.is_empty());
             for watch in watches {
                 found.push(*watch);
             }
