@@ -15,6 +15,7 @@ use api::{Bytes, Error, Message, Result, limits};
 use mvcc::KeyRange;
 
 use super::grants::Grants;
+use crate::state::sorted;
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Users {
@@ -208,8 +209,7 @@ impl Users {
             roles: Vec::new(),
             options: add.options,
         };
-        self.users.insert(index, user);
-        debug_assert!(self.users.is_sorted_by_key(|user| &user.name));
+        sorted::insert(&mut self.users, index, user, |a, b| a.name < b.name);
         self.change_count += 1;
         Ok(AuthUserAddResponse::default().into())
     }
@@ -263,8 +263,8 @@ impl Users {
             return Err(Error::RoleEmpty);
         }
         let Err(index) = self.role_index(name) else { return Err(Error::RoleAlreadyExist) };
-        self.roles.insert(index, Role { name: name.to_owned(), key_permission: Vec::new() });
-        debug_assert!(self.roles.is_sorted_by_key(|role| &role.name));
+        let role = Role { name: name.to_owned(), key_permission: Vec::new() };
+        sorted::insert(&mut self.roles, index, role, |a, b| a.name < b.name);
         self.change_count += 1;
         Ok(AuthRoleAddResponse::default().into())
     }

@@ -106,6 +106,7 @@ impl Backlog {
     fn next(&mut self, link: LinkId) -> Option<Vec<u8>> {
         let queue = self.waiting.get_mut(&link)?;
         let next = queue.pop_front();
+        debug_assert!(next.is_some(), "a link has an empty queue");
         if queue.is_empty() {
             self.waiting.remove(&link);
         }

@@ -43,6 +43,7 @@ impl Sessions {
         self.last += 1;
         self.numbers.insert(address, self.last);
         self.addresses.insert(self.last, address);
+        debug_assert_eq!(self.numbers.len(), self.addresses.len());
         Some(self.last)
     }
 
@@ -53,6 +54,7 @@ impl Sessions {
         self.held.remove(&number);
         self.behind_links -= usize::from(matches!(address.origin, Origin::Link(_)));
         self.backlog.end(address.origin, address.id);
+        debug_assert!(self.behind_links <= self.numbers.len());
         Some(number)
     }
 

@@ -194,10 +194,24 @@ impl Admission {
     /// Records that this member does not lead. It drops the forwarded writes: their senders propose
     /// them again when they apply an entry of a later term.
     pub(crate) fn stop_leading(&mut self) {
+        self.check_sums();
         self.term = 0;
         self.uncommitted.clear();
         self.forwarded.iter_mut().for_each(VecDeque::clear);
         (self.bytes, self.put_bytes, self.forwarded_bytes) = (0, 0, 0);
+    }
+
+    /// Asserts that the counters equal their sums. This reads all queues.
+    fn check_sums(&self) {
+        let all = || self.uncommitted.iter();
+        let puts = || all().filter(|it| it.needs_space);
+        let forwarded = || self.forwarded.iter().flatten();
+        debug_assert_eq!(self.bytes, all().map(|it| it.bytes).sum::<usize>());
+        debug_assert_eq!(self.put_bytes, puts().map(|it| it.bytes).sum::<usize>());
+        debug_assert_eq!(
+            self.forwarded_bytes,
+            forwarded().map(|it| it.command.len()).sum::<usize>()
+        );
     }
 
     pub(crate) fn set_free_bytes(&mut self, free_bytes: u64) {

@@ -83,6 +83,8 @@ impl GuestWrites {
         self.oldest = self.oldest.max(oldest);
         let (Ok(count) | Err(count)) = self.find(self.oldest);
         self.statuses.drain(..count);
+        debug_assert!(self.statuses.first().is_none_or(|(first, _)| *first >= self.oldest));
+        debug_assert!(self.statuses.last().is_none_or(|(last, _)| last - self.oldest < WINDOW));
     }
 
     pub(crate) fn status(&self, sequence: u64) -> WriteStatus {
@@ -94,6 +96,7 @@ impl GuestWrites {
 
     /// Records that a missing write is in the queue.
     pub(crate) fn accept(&mut self, sequence: u64) {
+        debug_assert_eq!(self.status(sequence), WriteStatus::Missing);
         if let Err(index) = self.find(sequence) {
             self.statuses.insert(index, (sequence, WriteStatus::Accepted));
         }

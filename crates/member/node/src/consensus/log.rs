@@ -115,6 +115,9 @@ impl RaftLog {
         self.entries.drain(..count);
         self.offsets.drain(..count);
         self.anchor = position;
+        debug_assert!(self.base.as_ref().is_none_or(|(base, _)| index <= base.index));
+        debug_assert!(self.entries.front().is_none_or(|first| first.index == index + 1));
+        debug_assert_eq!(self.offsets.len(), self.entries.len() + 1);
         Some(position)
     }
 

@@ -344,11 +344,24 @@ impl Proposals {
 
     /// Drops the writes whose deadline has passed. Returns their callers.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
+        self.check_invariants();
+        self.take_callers(&|write| write.deadline <= now)
+    }
+
+    /// Asserts the invariants of the fields. This reads all writes, as [`Self::expire`] does.
+    fn check_invariants(&self) {
         let all = || self.waiting.values();
         let bytes = |write: &Proposal| write.command.len();
         debug_assert_eq!(self.bytes, all().map(bytes).sum::<usize>());
         debug_assert_eq!(self.recent_bytes, all().filter(|it| it.recent).map(bytes).sum::<usize>());
-        self.take_callers(&|write| write.deadline <= now)
+        debug_assert!(all().all(|write| write.sent_in.is_none_or(|term| term >= self.term)));
+        let ordered = || self.waiting.iter().filter_map(|(at, it)| Some((it.ordered_key?, *at)));
+        debug_assert_eq!(ordered().count(), self.ordered.len());
+        debug_assert!(ordered().all(|put| self.ordered.contains(&put)));
+        let is_queued = |(sequence, write): (&u64, &Proposal)| {
+            self.unsent[usize::from(write.needs_space)].binary_search(sequence).is_ok()
+        };
+        debug_assert!(self.waiting.iter().filter(|(_, it)| it.sent_in.is_none()).all(is_queued));
     }
 
     fn take_callers(&mut self, is_over: &dyn Fn(&Proposal) -> bool) -> Vec<Caller> {

@@ -106,6 +106,7 @@ impl Reads {
     fn remove_from_count(&mut self, read: &Read) {
         self.count -= 1;
         self.bytes -= read.bytes;
+        debug_assert!(self.count > 0 || self.bytes == 0);
     }
 
     /// Returns the context for a new ReadIndex request, if one is needed: reads wait and no request
@@ -127,6 +128,7 @@ impl Reads {
         let context = api::Message::encode_to_vec(&id);
         let reads = std::mem::take(&mut self.waiting);
         self.attempts.push_back(Attempt { context: context.clone(), reads, sent_at: now, term });
+        debug_assert!(self.attempts.front().is_some_and(|first| !first.reads.is_empty()));
         Some(context)
     }
 

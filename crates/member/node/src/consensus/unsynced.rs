@@ -11,7 +11,8 @@ pub(crate) const UNSYNCED_BYTES: usize =
 /// The batches that are not durable yet.
 #[derive(Default)]
 pub(crate) struct Unsynced {
-    /// The number and the bytes of each batch. Invariant: numbers grow.
+    /// The number of the batch, and the bytes, for each of raft's `Ready`s. Invariant: numbers do
+    /// not decrease.
     batches: VecDeque<(u64, usize)>,
     /// Invariant: the bytes of all `batches`.
     bytes: usize,

@@ -150,6 +150,7 @@ impl Outbox {
     pub(crate) fn persisted(&mut self, number: u64) -> Vec<OnDurable> {
         self.durable = self.durable.max(number.min(self.next - 1));
         let durable = self.durable;
+        debug_assert!(durable < self.next && self.barrier <= self.next);
         while let Some((_, link, frame)) = self.held.pop_front_if(|(batch, ..)| *batch <= durable) {
             self.send(link, frame);
         }

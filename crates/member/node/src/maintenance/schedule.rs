@@ -142,6 +142,8 @@ impl Schedule {
 
     /// The time of the next deadline or compaction; `u64::MAX` if there is none.
     pub(crate) fn next_at(&self, local: &Local, state: &Replicated) -> u64 {
+        debug_assert!(self.deadlines.len() <= state.store.lease_count());
+        debug_assert!(self.overdue(u64::MAX).take(1).all(|id| state.store.lease(id).is_some()));
         let deadline = self.queue.iter().next().map_or(u64::MAX, |((deadline, _), ())| deadline);
         self.compaction(local, state).map_or(deadline, |(at, _)| at.min(deadline))
     }
@@ -212,6 +214,7 @@ impl Schedule {
         let deadline = self.remove(id).unwrap_or(0).max(deadline);
         self.deadlines.insert(id, deadline);
         self.queue.insert((deadline, id), ());
+        debug_assert_eq!(self.queue.len(), self.deadlines.len());
     }
 
     fn remove(&mut self, id: i64) -> Option<u64> {

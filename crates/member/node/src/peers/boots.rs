@@ -21,7 +21,7 @@ pub(crate) const MAX_WITNESSED: usize = 16;
 /// Slot 2: the latest boots. The boot with counter `first + i` had `nonces[i]`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Boots {
-    /// Invariant: at least 1. Old boots are forgotten beyond [`BOOTS_KEPT`].
+    /// Invariant: at least 1 once a boot was added. Old boots are forgotten beyond [`BOOTS_KEPT`].
     #[prost(uint64, tag = "1")]
     pub(crate) first: u64,
     #[prost(fixed64, repeated, tag = "2")]
@@ -54,6 +54,7 @@ impl Boots {
     }
 
     pub(crate) fn last(&self) -> Boot {
+        debug_assert!(self.first >= 1 && !self.nonces.is_empty(), "no boot was added");
         let nonce = self.nonces.last().copied().unwrap_or_default();
         Boot { counter: self.first + self.nonces.len() as u64 - 1, nonce }
     }

@@ -40,6 +40,7 @@ impl Window {
         if counter > self.highest {
             self.move_to(counter);
         }
+        debug_assert!(counter <= self.highest && self.highest - counter < SIZE);
         let (word, bit) = Self::bit_of(counter);
         let fresh = self.seen[word] & bit == 0;
         self.seen[word] |= bit;

@@ -7,6 +7,8 @@ use api::session::Request;
 use api::{Error, Result};
 use prost::Message;
 
+use crate::state::sorted;
+
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Alarms {
     /// Invariant: sorted, without duplicates.
@@ -37,9 +39,7 @@ impl Alarms {
             // As in etcd, the type NONE is accepted and has no effect.
             _ if request.alarm() == AlarmType::None => Vec::new(),
             AlarmAction::Activate => {
-                if let Err(index) = self.raised.binary_search(&alarm) {
-                    self.raised.insert(index, alarm);
-                }
+                self.raise(alarm);
                 vec![alarm]
             }
             AlarmAction::Deactivate => {
@@ -53,10 +53,16 @@ impl Alarms {
     /// cause.
     pub(crate) fn raise_for_disk(&mut self, member_id: u64) {
         let alarm = AlarmMember { member_id, alarm: AlarmType::NoSpace.into() };
-        if let Err(index) = self.raised.binary_search(&alarm) {
-            self.raised.insert(index, alarm);
+        if self.raise(alarm) {
             self.for_disk.push(member_id);
         }
+    }
+
+    /// Adds an alarm. Returns false if it was raised already.
+    fn raise(&mut self, alarm: AlarmMember) -> bool {
+        let Err(index) = self.raised.binary_search(&alarm) else { return false };
+        sorted::insert(&mut self.raised, index, alarm, |a, b| a < b);
+        true
     }
 
     /// Records that a member's NOSPACE alarm, if it is raised, is for its disk.

@@ -25,6 +25,7 @@ use api::{Error, Message, Result, limits};
 use raft::eraftpb::ConfState;
 
 use crate::consensus::request_id::RequestId;
+use crate::state::sorted;
 use crate::state::{deadline, level};
 
 /// One member, started or not.
@@ -456,8 +457,7 @@ impl Members {
 
     pub(crate) fn insert(&mut self, member: ClusterMember) {
         let index = self.list.partition_point(|other| other.id < member.id);
-        self.list.insert(index, member);
-        debug_assert!(self.list.is_sorted_by(|a, b| a.id < b.id));
+        sorted::insert(&mut self.list, index, member, |a, b| a.id < b.id);
     }
 
     fn add(&mut self, rules: Rules, id: RaftId, add: &MemberAddRequest) -> Result<()> {

@@ -12,4 +12,5 @@ pub(crate) mod followed;
 pub(crate) mod level;
 pub(crate) mod membership;
 pub(crate) mod replicated;
+pub(crate) mod sorted;
 pub(crate) mod voting;

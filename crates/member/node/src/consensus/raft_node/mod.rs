@@ -96,7 +96,8 @@ pub(crate) struct RaftNode {
     admission: Admission,
     /// The commit index at a leader's last check of its quorum, up to an election timeout ago.
     recent_commit: u64,
-    /// The pending `Ready`s, as pairs of batch number and `Ready` number. Invariant: both increase.
+    /// The pending `Ready`s, as pairs of batch number and `Ready` number. Invariant: they are
+    /// sorted. Several `Ready`s may share a batch.
     readies: VecDeque<(u64, u64)>,
     /// Messages that wait for a batch to be durable. Not sorted by batch: a leader's messages wait
     /// only for `vote_batch`, which may be older.
@@ -446,6 +447,7 @@ impl RaftNode {
         let vote_changed = ready.hs().is_some() && ready.must_sync() && self.vote_changed(&ready);
         let records = self.records(&ready, snapshot);
         if !records.is_empty() {
+            debug_assert!(batch >= self.issued && batch > self.durable);
             self.issued = batch;
             self.unsynced.add(batch, records.iter().map(Record::encoded_bytes).sum());
             if vote_changed {

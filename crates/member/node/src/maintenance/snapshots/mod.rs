@@ -305,6 +305,7 @@ impl Snapshots {
         let Outgoing { id, sent, sliced, .. } = self.outgoing.get_mut(&to.0)?;
         let slice = sliced.as_mut().filter(|_| sent.len() < WINDOW)?.next(*id, bytes)?;
         sent.push_back((slice.from, slice.offset));
+        debug_assert!(sent.len() <= WINDOW);
         Some(slice)
     }
 

@@ -46,6 +46,7 @@ impl Sliced {
         let offset = self.offset as u64;
         let length = self.piece.len() as u64;
         self.offset += bytes.len();
+        debug_assert!(self.offset <= self.piece.len());
         Some(Slice { id, from: self.from, number: self.number, offset, length, bytes })
     }
 

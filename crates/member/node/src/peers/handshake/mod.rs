@@ -393,6 +393,7 @@ impl Handshaker<'_> {
             };
             list.members.push(member);
         }
+        debug_assert!(list.members.is_sorted_by(|a, b| a.name < b.name));
         list
     }
 
