@@ -52,6 +52,7 @@ struct Contents {
 
 impl Contents {
     fn resize(&mut self, length: usize) {
+        debug_assert!(self.is_zero_after_end());
         self.blocks.resize_with(length.div_ceil(BLOCK_BYTES), || None);
         if length < self.length
             && let Some(Some(block)) = self.blocks.get_mut(length / BLOCK_BYTES)
@@ -59,6 +60,11 @@ impl Contents {
             block[length % BLOCK_BYTES..].fill(0);
         }
         self.length = length;
+    }
+
+    fn is_zero_after_end(&self) -> bool {
+        let last = self.blocks.get(self.length / BLOCK_BYTES).and_then(Option::as_ref);
+        last.is_none_or(|block| is_zero(&block[self.length % BLOCK_BYTES..]))
     }
 }
 

@@ -67,6 +67,7 @@ impl Calls {
         self.timers.insert((call.ends_at(), id));
         self.calls.insert(id, call);
         self.unsent.insert(id);
+        debug_assert_eq!(self.timers.len(), self.calls.len());
     }
 
     pub(crate) fn pop_unsent(&mut self) -> Option<Vec<u8>> {
@@ -99,6 +100,8 @@ impl Calls {
     /// have taken effect. Writes that were sent always fail. Other calls are queued again, unless
     /// `retry_now` is false and their connect timeout has expired.
     pub(crate) fn session_lost(&mut self, now: u64, retry_now: bool) -> Vec<(CallId, bool)> {
+        debug_assert_eq!(self.bytes, self.calls.values().map(|call| call.bytes).sum::<usize>());
+        debug_assert!(self.calls.iter().all(|(id, it)| self.timers.contains(&(it.ends_at(), *id))));
         self.busy_until = 0;
         let mut ended = Vec::new();
         for id in self.calls.keys().copied().collect::<Vec<_>>() {
@@ -121,6 +124,7 @@ impl Calls {
         let deadline =
             *call.connect_deadline.get_or_insert(now.saturating_add(call.connect_timeout));
         self.timers.insert((call.ends_at(), id));
+        debug_assert_eq!(self.timers.len(), self.calls.len());
         deadline <= now
     }
 

@@ -27,8 +27,8 @@ pub struct Watch {
     next_revision: i64,
     /// Whether the caller has received the `created` response.
     created: bool,
-    /// The events of a revision that may be incomplete. Invariant: all belong to one revision,
-    /// which is `next_revision` or later.
+    /// The events of a revision that may be incomplete. A member sends events in order, so all
+    /// belong to one revision, which is `next_revision` or later.
     held: Vec<Event>,
 }
 

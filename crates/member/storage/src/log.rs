@@ -319,7 +319,7 @@ impl<D: Directory> Log<D> {
         written.map_err(|error| self.fail(error))?;
         self.tail = tail;
         self.record(batch);
-        debug_assert!(self.durable < self.tail.next() && self.tail.position() <= self.reserved);
+        self.check_invariants();
         self.open_ahead();
         Ok(())
     }
@@ -334,6 +334,7 @@ impl<D: Directory> Log<D> {
         if self.durable + 1 < self.tail.next() {
             self.sync_file()?;
             self.drop_segments();
+            self.check_invariants();
         }
         Ok(self.durable)
     }
@@ -406,6 +407,12 @@ impl<D: Directory> Log<D> {
 
     fn check(&self) -> Result<(), LogError> {
         self.failure.clone().map_or(Ok(()), |error| Err(LogError::File(error)))
+    }
+
+    fn check_invariants(&self) {
+        debug_assert!(self.durable < self.tail.next());
+        debug_assert!(self.tail.position() <= self.reserved);
+        debug_assert!(self.segments.back().is_some_and(|last| last.first <= self.tail.next()));
     }
 
     fn fail(&mut self, error: FileError) -> LogError {

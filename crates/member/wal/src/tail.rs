@@ -98,6 +98,7 @@ impl Tail {
         into: &mut Vec<u8>,
     ) -> Result<Self, BatchError> {
         debug_assert!(synced < self.next);
+        debug_assert!(self.position.is_multiple_of(crate::format::ALIGNMENT as u64));
         let indexes = self.check(batch)?;
         let bytes = batch.encoded_bytes();
         let start = into.len();
