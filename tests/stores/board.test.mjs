@@ -1,4 +1,4 @@
-// The example worker/cloudflare/examples/board in two pages, with the package from its tarball.
+// The example examples/board in two pages, with the package from its tarball.
 
 import assert from 'node:assert/strict';
 import { cp, readFile } from 'node:fs/promises';
@@ -11,8 +11,7 @@ import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Stores } from '../lib/stores.mjs';
 
-const example = (name) =>
-  new URL(`../../worker/cloudflare/examples/board/${name}`, import.meta.url);
+const example = (name) => new URL(`../../examples/board/${name}`, import.meta.url);
 
 // The platform serves the assets before it asks the Worker.
 const MAIN = `

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use crate::{root, run};
 
 /// The files that cargo needs to build the crates.
-const SOURCES: &[&str] = &["Cargo.toml", "Cargo.lock", "crates", "web", "worker"];
+const SOURCES: &[&str] = &["Cargo.toml", "Cargo.lock", "crates", "examples", "web", "worker"];
 
 pub(crate) struct SourceCopy {
     dir: PathBuf,

@@ -27,6 +27,7 @@ const TOP_LEVEL_NAMES: &[&str] = &[
     "clippy.toml",
     "crates",
     "docs",
+    "examples",
     "index.html",
     "rust-toolchain.toml",
     "rustfmt.toml",

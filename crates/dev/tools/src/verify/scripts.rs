@@ -1,10 +1,12 @@
 //! Checks JavaScript files with Prettier and ESLint, and type-checks the shipped ones with
 //! TypeScript. Only *new* scripts are checked: those that `tests/older-scripts.txt` does not list.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use serde_json::json;
 
 use super::{fail_if_any, lines};
 use crate::packaging::{constants, error_kinds, generated};
@@ -18,6 +20,17 @@ const OLDER: &str = "tests/older-scripts.txt";
 /// A script with a type error. After a syntax error in any file, also in an older script, tsc
 /// checks no types, and only the lack of this error shows that.
 const PROBE: &str = "target/type-error.js";
+
+/// The settings that tsc does not take as arguments.
+const TSCONFIG: &str = "target/tsconfig.json";
+
+/// The modules that the examples import by name, with their types in `worker/package`.
+const PACKAGE_TYPES: [(&str, &str); 4] = [
+    ("kvorum", "index.d.ts"),
+    ("kvorum/client", "client.d.ts"),
+    ("kvorum/cloudflare", "cloudflare/index.d.ts"),
+    ("kvorum/cloudflare/cluster", "cloudflare/cluster/index.d.ts"),
+];
 
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
@@ -39,8 +52,9 @@ pub(super) fn check() -> Result<()> {
     let target = ["--target", "es2023", "--module", "esnext", "--moduleResolution", "bundler"];
     let types = ["--typeRoots", "tests/node_modules/@types", "--types", "node"];
     fs::write(root::path(PROBE), "export const length = (1).length;\n").context(PROBE)?;
+    fs::write(root::path(TSCONFIG), tsconfig(&shipped)).context(TSCONFIG)?;
     let mut tsc = program("tsc");
-    tsc.args(["--pretty", "false"]).args(options).args(target).args(types).args(shipped).arg(PROBE);
+    tsc.args(["--pretty", "false", "--project", TSCONFIG]).args(options).args(target).args(types);
     let output = tsc.output().context("cannot start tsc")?;
     let report = String::from_utf8_lossy(&output.stdout);
     if !output.status.success() && (report.is_empty() || !output.stderr.is_empty()) {
@@ -54,6 +68,14 @@ pub(super) fn check() -> Result<()> {
 pub(super) fn format() -> Result<()> {
     tools::packages(&root::path("tests"), "playwright-core")?;
     run::run(&mut prettier("--write", &scripts()?.1))
+}
+
+/// A project with these scripts and the probe. Its paths are relative to `target`.
+fn tsconfig(scripts: &[&String]) -> String {
+    let files = scripts.iter().map(|path| path.as_str()).chain([PROBE]);
+    let files = Vec::from_iter(files.map(|path| format!("../{path}")));
+    let paths = PACKAGE_TYPES.map(|(name, file)| (name, [format!("../worker/package/{file}")]));
+    json!({ "compilerOptions": { "paths": BTreeMap::from(paths) }, "files": files }).to_string()
 }
 
 /// The text of the list of older scripts, and the paths of the new ones.

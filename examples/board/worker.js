@@ -1,7 +1,6 @@
 // A shared board with a store for each room. The Worker signs tokens, and pages then read and write
 // their room's store directly. The store checks what they write, and reacts to it.
 
-// @ts-ignore The types come with the package, which is not installed in the repository.
 import { Store, ownStore, serveApi, signToken } from 'kvorum/cloudflare';
 
 const ROOM = /^[\w-]{1,64}$/;

@@ -1,8 +1,7 @@
 // A Worker that counts the visits of each page in the cluster. It calls the cluster's Worker by a
 // service binding, without using the internet.
 
-// @ts-ignore The types come with the package, which is not installed in the repository.
-import { connect } from 'kvorum';
+import { connect } from 'kvorum/client';
 
 /** @typedef {{ KVORUM: { fetch: typeof fetch }, TOKEN?: string }} Env */
 
@@ -18,6 +17,12 @@ export default {
       fetch: (/** @type {Parameters<typeof fetch>} */ ...args) => env.KVORUM.fetch(...args),
     });
     const key = `visits${new URL(request.url).pathname}`;
-    return Response.json({ visits: await etcd.increment(key) });
+    try {
+      return Response.json({ visits: await etcd.increment(key) });
+    } catch (error) {
+      // The increment may have been applied, so a retry could count the visit twice.
+      console.error(error);
+      return Response.json({ error: 'the visit may not have been counted' }, { status: 503 });
+    }
   },
 };

@@ -3,8 +3,7 @@
 //
 //   const config = await (await fetch('https://config.example/')).json();
 
-// @ts-ignore The types come with the package, which is not installed in the repository.
-import { connect } from 'kvorum';
+import { connect } from 'kvorum/client';
 
 /** @typedef {{ KVORUM: { fetch: typeof fetch }, TOKEN?: string }} Env */
 
@@ -26,7 +25,7 @@ async function read(env) {
     fetch: (/** @type {Parameters<typeof fetch>} */ ...args) => env.KVORUM.fetch(...args),
   });
   const { kvs } = await etcd.namespace('config/').get('', { prefix: true });
-  const entries = kvs.map((/** @type {any} */ { key, value }) => [key, value]);
+  const entries = kvs.map(({ key, value }) => [key, value]);
   return JSON.stringify(Object.fromEntries(entries));
 }
 
@@ -36,7 +35,13 @@ export default {
    * @param {Env} env
    */
   async fetch(_request, env) {
-    if (Date.now() - cached.at > CACHE_MS) cached = { text: await read(env), at: Date.now() };
-    return new Response(cached.text, { headers: HEADERS });
+    try {
+      if (Date.now() - cached.at > CACHE_MS) cached = { text: await read(env), at: Date.now() };
+      return new Response(cached.text, { headers: HEADERS });
+    } catch (error) {
+      console.error(error);
+      const headers = { ...HEADERS, 'Cache-Control': 'no-store' };
+      return Response.json({ error: 'the configuration cannot be read' }, { status: 503, headers });
+    }
   },
 };

@@ -5,7 +5,6 @@
 //   board/people/ID         exists while a page is open
 //   news                    the last card that was added or moved, as the store has written it
 
-// @ts-ignore The types come with the package, which is not installed in the repository.
 import { connect } from 'kvorum/client';
 
 import { showNotes } from './notes.js';
@@ -38,12 +37,12 @@ async function enter(room) {
   board
     // A move compares the revision of a card, which it gets only from the store.
     .live('cards/', { prefix: true, optimistic: false })
-    .subscribe((/** @type {Card[]} */ cards) => show(board, cards), fail);
-  board.live('people/', { prefix: true }).subscribe((/** @type {unknown[]} */ { length }) => {
+    .subscribe((cards) => show(board, cards), fail);
+  board.live('people/', { prefix: true }).subscribe(({ length }) => {
     $('#people').textContent =
       length > 1 ? `${length} people here` : 'Only you. Share this page’s address.';
   }, fail);
-  etcd.live('news').subscribe((/** @type {Card[]} */ [news]) => {
+  etcd.live('news').subscribe(([news]) => {
     $('#news').textContent = news?.value ?? '';
   }, fail);
 
@@ -71,7 +70,7 @@ async function enter(room) {
 
 /**
  * @param {any} board
- * @param {Card[]} cards
+ * @param {readonly Card[]} cards
  */
 function show(board, cards) {
   for (const [index, column] of COLUMNS.entries()) {

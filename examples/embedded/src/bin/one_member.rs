@@ -1,7 +1,7 @@
 //! Runs one member until Enter is pressed. With an argument, it keeps its data in that directory.
 //!
 //! ```sh
-//! cargo run --example one_member -- my-data
+//! cargo run --bin one_member -- my-data
 //! ```
 
 use std::error::Error;

@@ -1,7 +1,7 @@
 //! Runs a cluster of three members in memory. Each Enter stops one of them.
 //!
 //! ```sh
-//! cargo run --example three_members
+//! cargo run --bin three_members
 //! ```
 
 use std::error::Error;
