@@ -1,18 +1,20 @@
-// The Worker of docs/peers.md under workerd, from the packed tarball, and guests of its cluster.
+// The Worker of examples/peers under workerd, from the packed tarball, and guests of its cluster.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { need } from './env.mjs';
-import { pageOf } from './manual.mjs';
 import { freePorts } from './ports.mjs';
 import { Stores } from './stores.mjs';
 import { until } from './until.mjs';
 
+const WORKER = new URL('../../examples/peers/worker.js', import.meta.url);
+
 export const SECRETS = { TOKEN: 'the-token', TEAM_KEY: 'the-key' };
 
-/** The manual's Worker, whose objects a test can end, keep down, and wake by their alarm. */
+/** The example's Worker, whose objects a test can end, keep down, and wake by their alarm. */
 export const TESTED_WORKER = `
 import worker, { Member as Inner } from './worker.js';
 import { client, removeUser, users } from 'kvorum/cloudflare/cluster';
@@ -125,7 +127,7 @@ export class Operator {
 
 export class Peers extends Operator {
   static async start(stage, vars = {}, files = {}) {
-    const [worker] = (await pageOf('peers.md')).match(/\/\/ worker\.js\n.*?(?=```)/s);
+    const worker = await readFile(WORKER, 'utf8');
     const workerd = await Stores.start(stage, {
       main:
         Object.keys(files)

@@ -1,26 +1,30 @@
-// Runs the Workers in worker/cloudflare/examples with a cluster.
+// The quick tests of the examples: the Workers `visits` and `config` with a cluster, the index, and
+// the quotes in the manual. tests/examples runs the READMEs.
 
 import assert from 'node:assert/strict';
+import { readFile, readdir } from 'node:fs/promises';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 import { build } from 'vite';
 
+import { pageOf } from '../lib/manual.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { MEMBERS, Workerd } from '../lib/workerd.mjs';
 
 const TOKEN = 'secret';
 const headers = { Authorization: `Bearer ${TOKEN}` };
-const path = (name) => fileURLToPath(new URL(`../../worker/${name}`, import.meta.url));
+const path = (name) => fileURLToPath(new URL(`../../${name}`, import.meta.url));
 
 /** Bundles an example into one script, as wrangler does. */
 async function bundled(name) {
   const { output } = await build({
     configFile: false,
     logLevel: 'error',
-    resolve: { alias: { kvorum: path('package/common.js') } },
+    resolve: { alias: { 'kvorum/client': path('worker/package/client.js') } },
     build: {
-      ssr: path(`cloudflare/examples/${name}/index.js`),
+      ssr: path(`examples/${name}/index.js`),
       write: false,
       rolldownOptions: { output: { format: 'es' } },
     },
@@ -60,4 +64,24 @@ scene('a Worker gives pages their configuration', async (stage) => {
     'the change',
     async () => (await (await fetch(workerd.beside)).json()).color === 'red',
   );
+});
+
+test('the index lists each example', async () => {
+  const index = await readFile(path('examples/README.md'), 'utf8');
+  const listed = [...index.matchAll(/\| \[\w+\]\((\w+)\)/g)].map(([, name]) => name);
+  const entries = await readdir(path('examples'), { withFileTypes: true });
+  const dirs = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+  assert.deepEqual(listed.sort(), dirs.sort());
+});
+
+test('each block of code in the page on peers is a quote of the example', async () => {
+  const blocks = [...(await pageOf('peers.md')).matchAll(/^```(\w+)\n(.*?)^```/gms)];
+  assert.ok(blocks.length > 0);
+  for (const [, language, block] of blocks) {
+    // The first line of a block names its file, and commands are those of the README.
+    const [, file, quote] =
+      language === 'sh' ? ['', 'README.md', block] : block.match(/^\/\/ (\S+)\n(.*)/s);
+    const text = await readFile(path(`examples/peers/${file}`), 'utf8');
+    assert.ok(text.includes(quote), `docs/peers.md differs from examples/peers/${file}:\n${quote}`);
+  }
 });
