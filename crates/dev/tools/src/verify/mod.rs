@@ -94,7 +94,8 @@ fn clippy() -> Result<()> {
 fn clippy_wasm() -> Result<()> {
     // In the profile of the modules, the macros are compiled already.
     let mut cargo = compile::for_wasm("clippy", compile::Kind::Local)?;
-    run::run(cargo.args(["--lib", "--bins", "--test=browser", "--", "-D", "warnings"]))
+    cargo.args(["--lib", "--bins", "--test=browser", "--test=leptos_example"]);
+    run::run(cargo.args(["--", "-D", "warnings"]))
 }
 
 pub(crate) fn rustdoc() -> Result<()> {
