@@ -35,7 +35,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 20
-      # Long tests install Kubernetes and wasm-pack from conda-forge.
+      # Long tests install Kubernetes, Trunk and wasm-pack from conda-forge.
       - if: inputs.long
         uses: mamba-org/setup-micromamba@v3
         with:

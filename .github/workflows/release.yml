@@ -30,7 +30,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        test: [mutants, upgrade, next-build, etcd-versions, clients, library, wasm-pack, rustdoc]
+        test: [mutants, upgrade, next-build, etcd-versions, clients, examples, library, wasm-pack, rustdoc]
     uses: ./.github/workflows/job.yml
     with:
       long: true

@@ -10,8 +10,9 @@ use crate::digest::Digest;
 use crate::{root, run};
 
 /// What all test files depend on, as pathspecs of git: the product, and the shared helpers.
-const INPUTS: &str = "Cargo.* crates index.html web worker tests/lib tests/package-lock.json \
-                      :!*.test.mjs :!crates/*/tests/* :!crates/dev/tools/src/test";
+const INPUTS: &str = "Cargo.* crates examples index.html web worker tests/lib \
+                      tests/package-lock.json :!*.test.mjs :!crates/*/tests/* \
+                      :!crates/dev/tools/src/test";
 
 /// The directory of a long test's logs. It is removed when the test has passed.
 pub(super) fn dir(test: &str) -> PathBuf {

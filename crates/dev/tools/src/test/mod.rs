@@ -12,6 +12,7 @@ mod count;
 mod etcd_benchmark;
 mod etcd_suite;
 mod etcd_versions;
+mod examples;
 mod figures;
 mod kubernetes;
 mod library;
@@ -210,6 +211,7 @@ fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
         Need::Etcd => tools::etcd()?,
         Need::Kubernetes => kubernetes::release()?.into(),
         Need::WasmPack => wasm_pack::install()?,
+        Need::Trunk => examples::install()?,
         Need::Checker => vec![("KVORUM_CHECKER", robustness::checker()?)],
         Need::GoProxy => vec![("GO", tools::go()?), ("KVORUM_GO_PROXY", go::build()?)],
         Need::WasmTests => {

@@ -33,6 +33,8 @@ pub(crate) enum Need {
     Kubernetes,
     /// wasm-pack and geckodriver.
     WasmPack,
+    /// Trunk, wasm-pack and wasm-bindgen, for the example in Leptos.
+    Trunk,
     /// The program that records histories, and checks them with etcd's code.
     Checker,
     /// The page, its wasm modules and the native program.

@@ -23,7 +23,7 @@ pub(crate) struct LongTest {
 const PRODUCTS: [(&str, &str); 7] = [
     ("server", "fixtures library native-kill next-build upgrade"),
     ("page", "browser browser-kill firefox lessons wasm-pack webkit"),
-    ("package", "fuzz-node_authority node package"),
+    ("package", "examples fuzz-node_authority node package"),
     ("stores", "edge fuzz-socket"),
     ("mixed", "mixed"),
     ("etcd", "clients etcd-suite etcd-versions fault-calls renewals robustness soak"),
@@ -232,8 +232,18 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         name: "edge",
         about: "stores with wrangler, Cloudflare's plugin for Vitest, and TypeScript",
         unit: "tests",
-        covers: &["crates", "tests/stores", "worker"],
+        covers: &["crates", "examples/board", "examples/peers", "tests/stores", "worker"],
         round: Round::Once(PACKAGED, |it| step_tests("edge", true, it)),
+    },
+    LongTest {
+        name: "examples",
+        about: "the examples for wrangler and Trunk, each by the commands of its README",
+        unit: "tests",
+        covers: &["crates", "examples", "tests/examples", "worker"],
+        round: Round::Once(
+            &[Need::Chromium, Need::Node, Need::Trunk, Need::Site, Need::Package],
+            |it| step_tests("examples", true, it),
+        ),
     },
     LongTest {
         name: "browser-kill",
@@ -293,9 +303,9 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
     },
     LongTest {
         name: "library",
-        about: "an empty project with this repository as its git dependency",
+        about: "the example `embedded`, with this repository as its git dependency",
         unit: "projects",
-        covers: &["crates", "docs/library.md"],
+        covers: &["crates", "docs/library.md", "examples/embedded"],
         round: Round::Once(&[], |_| check(library::check)),
     },
     LongTest {
