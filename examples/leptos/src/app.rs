@@ -1,5 +1,7 @@
 //! The view. It shows the items as the database has them, and the changes that have failed.
 
+#![allow(unreachable_pub, reason = "`#[component]` makes its items public")]
+
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
@@ -150,7 +152,7 @@ impl State {
                 self.todos.set(Some(todos.collect()));
             }
             LiveEvent::Interrupted(error) => {
-                self.problem.set(Some(format!("Reconnecting: {error}")))
+                self.problem.set(Some(format!("Reconnecting: {error}")));
             }
             LiveEvent::Recovered => self.problem.set(None),
             LiveEvent::Ended(error) => self.problem.set(Some(format!("Reload the page: {error}"))),
