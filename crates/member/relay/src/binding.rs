@@ -170,11 +170,18 @@ impl Room {
             Some(_) => !own().all(Member::is_guest),
             None => self.bound_by == BoundBy::Guests && self.page_secret(console).is_some(),
         };
-        let mut others = owners().filter(|owner| !is_own(owner)).map(|(_, member)| member);
-        if let Some(member) = others.find(|member| !(outranks_guests && member.is_guest())) {
+        let others = || owners().filter(|owner| !is_own(owner)).map(|(_, member)| member);
+        if let Some(member) = others().find(|member| !member.is_guest()) {
             let name = &member.identity.name;
             return Some(format!(
                 "member {name:?} of this cluster runs elsewhere; stop it there first"
+            ));
+        }
+        if let Some(guest) = others().next().filter(|_| !outranks_guests) {
+            let name = &guest.identity.name;
+            return Some(format!(
+                "guests such as {name:?} keep the name for this cluster's voters; run a voter in \
+                 this page, close the guests' tabs, or start the hub with a new --data-dir"
             ));
         }
         // At a public hub anybody can register as a console, so the page must prove ownership by
