@@ -78,6 +78,8 @@ async function useServer(stage, example, startServer, put) {
   await tab.says('[role=status]', /^Reconnecting: /);
   const server = await example.serve(startServer, `${example.url(2379)}/health`);
   await tab.says('[role=status]', /^Stored in http:/);
+  // The server writes to the project's directory, which must not make Trunk reload the page.
+  await tab.page.evaluate('window.isFirstLoad = true');
   await add(tab, 'Buy bread');
   await example.run(put);
   await shows(tab, 'li span', 'Buy bread', 'water the plants');
@@ -92,6 +94,7 @@ async function useServer(stage, example, startServer, put) {
   await tab.page.getByRole('button', { name: 'Try again' }).press('Enter');
   await shows(tab, 'li span', 'Buy bread', 'Call Ann', 'water the plants');
   await shows(tab, '.failure p');
+  assert.equal(await tab.page.evaluate('window.isFirstLoad'), true);
   await browser.kill();
 }
 

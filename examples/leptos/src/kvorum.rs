@@ -4,6 +4,9 @@
 //! js-sys, serde, serde-wasm-bindgen, wasm-bindgen and wasm-bindgen-futures. To bind another
 //! method, declare it as the package's `index.d.ts` does. Pass options as structs: a Rust map would
 //! become a JavaScript `Map`, not an object.
+//!
+//! Keys and values are text here. A read replaces bytes that are not UTF-8, so for binary data, add
+//! the package's option `bytes` to the reads.
 
 use std::fmt;
 use std::rc::Rc;
