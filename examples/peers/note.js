@@ -60,6 +60,12 @@ export class NoteView {
     this.#close();
   }
 
+  /** Releases the lock, and keeps the user's text. @param {string} reason */
+  unlock(reason) {
+    this.#editing?.abort(CANCELLED);
+    if (this.hasDraft) this.#fail({ message: reason });
+  }
+
   /** @param {import('kvorum').Client} etcd @param {string} id */
   async #edit(etcd, id) {
     if (this.#editing) return this.#form.text.focus();

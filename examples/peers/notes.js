@@ -38,15 +38,18 @@ export async function editNote(etcd, id, user, edit) {
     // The page's copy may lag, so read what the last editor has written.
     const { kvs } = await etcd.get(key, { signal });
     const text = await edit(kvs[0]?.value ?? '', signal);
-    // The lock can be lost before the signal says so. The condition keeps such a write out.
+    // The lock can be lost before the signal says so, and other clients can write without it.
     const { succeeded } = await etcd.txn(
       {
-        if: [{ key: lockKey, is: '>', version: 0 }],
+        if: [
+          { key: lockKey, is: '>', version: 0 },
+          { key, modRevision: kvs[0]?.modRevision ?? 0 },
+        ],
         then: [text === null ? { delete: key } : { put: [key, text] }],
       },
       { signal },
     );
-    if (!succeeded) throw new Error('the lock was lost');
+    if (!succeeded) throw new Error('the note has changed, or the lock was lost');
   };
   const options = { value: user, ttl: LOCK_SECONDS };
   const { acquired } = await etcd.tryLock(`editors/${id}`, work, options);

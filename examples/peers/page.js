@@ -28,6 +28,8 @@ const keys = { notes: [], editors: [], people: [] };
 let status = { connected: false, pending: 0 };
 /** @type {Promise<import('kvorum').Presence | void> | undefined} */
 let presence;
+/** The user who has written the drafts. */
+let author = userName();
 
 $('#rejoin').onclick = () => deleteDirectory(DIRECTORY).then(() => location.reload(), fail);
 // Drafts and unsent writes are only in memory, so the browser should ask before it closes the page.
@@ -70,11 +72,19 @@ function setStatus(etcd, next) {
   $('#status').textContent = STATES[state] + (pending > 0 ? `, ${pending} unsaved` : '');
   $('#status').dataset.state = state;
   $('#rejoin').hidden = state !== 'replaced';
-  if (state === 'connected') presence ??= announce(etcd, userName()).catch(onPresenceError);
+  if (state === 'connected') {
+    presence ??= announce(etcd, userName()).catch(onPresenceError);
+    // The user may have logged in through another tab.
+    $('dialog').close();
+  }
   if (state === 'removed') {
     // Another user may log in next, and must not inherit the presence or the locks of this one.
     presence?.then((held) => held?.leave()).catch(fail);
     presence = undefined;
+    for (const view of views.values()) view.unlock('this browser was removed');
+  }
+  if (author !== userName()) {
+    author = userName();
     for (const view of views.values()) view.cancel();
   }
   render(etcd);
@@ -93,7 +103,7 @@ function render(etcd) {
   const names = [...new Set(people.map(({ value }) => value))].sort();
   $('#people').textContent = names.length > 0 ? `Here: ${names.join(', ')}` : '';
 
-  const editorOf = new Map(editors.map(({ key, value }) => [key.split('/')[0], value]));
+  const editorOf = new Map(editors.map(({ key, value }) => [key.replace(/\/[^/]*$/, ''), value]));
   const notes = new Map(keys.notes.map((note) => [note.key, note]));
   let next = null;
   for (const id of [...new Set([...notes.keys(), ...views.keys()])].sort().reverse()) {

@@ -10,5 +10,9 @@ const workbox = {
 
 export default {
   plugins: [VitePWA({ registerType: 'autoUpdate', manifest: false, workbox })],
-  server: { proxy: { '^/(invitation|relay)': { target: 'http://localhost:8787', ws: true } } },
+  server: {
+    proxy: { '^/(invitation|relay)': { target: 'http://localhost:8787', ws: true } },
+    // Vite serves the project's files, which include the secrets and the cluster's data.
+    fs: { deny: ['.*', '*.{crt,key,pem}', '**/.git/**', '**/.wrangler/**'] },
+  },
 };

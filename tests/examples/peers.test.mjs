@@ -1,7 +1,7 @@
 // Runs the README of the example `peers`, with wrangler and browsers behind 150 ms of delay.
 
 import assert from 'node:assert/strict';
-import { appendFile, cp, rm } from 'node:fs/promises';
+import { appendFile, cp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { pageOf } from '../lib/manual.mjs';
@@ -98,7 +98,8 @@ async function save({ page }) {
 scene(
   'the notes run by their README, with presence and a lock',
   async (stage) => {
-    const { example, port, url, wrangler, TEAM_KEY, commands, deploy } = await start(stage);
+    const { example, port, url, wrangler, operator, TEAM_KEY, commands, deploy } =
+      await start(stage);
     const ann = await arrive(stage, port);
     await ann.logIn('ann', 'a wrong key');
     await ann.shows('dialog output', /^You cannot join: wrong key$/);
@@ -140,6 +141,18 @@ scene(
     await edit(ann);
     await save(ann);
     await bo.shows('.text', /upstairs, says Ann\n/);
+
+    // A client that takes no lock writes while Bo edits.
+    await edit(bo);
+    await bo.page.keyboard.type(', too late');
+    const { kvs } = await operator.call('kv/range', {
+      key: btoa('notes/'),
+      range_end: btoa('notes0'),
+    });
+    await operator.call('kv/put', { key: kvs[0].key, value: btoa('from the web UI') });
+    await save(bo);
+    await bo.shows('li:first-child .error', /^Cannot edit: the note has changed/);
+    await bo.shows('.text', /^from the web UI\n/);
 
     await edit(bo);
     await bo.page.keyboard.press('Escape');
@@ -223,12 +236,30 @@ async function playOutages(stage, objects, variable) {
   await ann.shows('.text', /four/);
 
   assert.deepEqual(Object.keys(await operator.act('users')).sort(), ['ann', 'bo']);
-  await operator.act('removeUser', 'bo');
-  await bo.shows('#status', /^Removed/);
-  assert.deepEqual(Object.keys(await operator.act('users')), ['ann']);
+  await edit(bo);
+  await bo.page.keyboard.type(', a draft');
+  const drafts = () => bo.page.locator('li form:not([hidden]) textarea');
+  const removeBo = async () => {
+    await operator.act('removeUser', 'bo');
+    await bo.shows('#status', /^Removed/);
+    assert.deepEqual(Object.keys(await operator.act('users')), ['ann']);
+  };
+  // A draft outlasts a removal, but another user does not inherit it.
+  await removeBo();
+  await bo.logIn('bo', TEAM_KEY);
+  await bo.shows('#status', /^Connected/);
+  assert.equal(await drafts().inputValue(), 'one, a draft');
+  await removeBo();
+  await bo.logIn('di', TEAM_KEY);
+  await bo.shows('#status', /^Connected/);
+  assert.equal(await drafts().count(), 0);
 
   // The slow line needs an address in IPv4, which `localhost` may lack.
   await example.serve(`${hotReloading.trim()} --host 127.0.0.1`, example.url(5173));
+  const stored = await readdir(join(example.dir, '.wrangler'), { recursive: true });
+  const database = `.wrangler/${stored.find((file) => file.endsWith('.sqlite'))}`;
+  for (const secret of ['.dev.vars', database])
+    assert.equal((await fetch(`${example.url(5173)}/${secret}`)).status, 403, secret);
   const developer = await visit(stage, example.ports[5173], 'cy', TEAM_KEY, 0);
   await appendFile(join(example.dir, 'page.js'), "fail({ message: 'reloaded' });");
   await developer.shows('#errors', /reloaded/);
