@@ -47,7 +47,12 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await operate(tab, 'Disarm b', /Writes are accepted again/);
   await tab.says(`${row('b')} [data-alarms]`, /none/);
 
+  // An open question follows the cluster.
+  await press(tab, 'Remove b');
+  await tab.says('.question', /Then 2 of 2 voters answer/);
   await servers[2].kill();
+  await tab.says('.question', /would be no majority/);
+  await press(tab, 'Cancel');
   await tab.says(MAJORITY, /^2 of 3 voters answer.* If one of them fails, nothing can be written/);
   await tab.says(
     row('c'),

@@ -13,6 +13,7 @@ use crate::page::{PageHandle, explain};
 const SKIPPED: &str =
     "Your last change was not sent, because the one before it had no answer yet. Make it again.";
 
+type Consequences = Rc<dyn Fn() -> String>;
 type Work = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>>>>>;
 
 /// The change that waits for its confirmation, and the outcome of the last one.
@@ -20,7 +21,7 @@ type Work = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>>>>>;
 pub(crate) struct Actions {
     page: PageHandle,
     /// The consequences, the label of the button, and the work.
-    asked: RwSignal<Option<(String, String, Work)>, LocalStorage>,
+    asked: RwSignal<Option<(Consequences, String, Work)>, LocalStorage>,
     progress: RwSignal<Progress>,
     /// Whether the user has asked for a change while the last one was running.
     has_skipped: RwSignal<bool>,
@@ -56,16 +57,18 @@ impl Actions {
         Vec::from_iter(self.progress.with(Progress::failed).into_iter().chain(skipped)).join(" ")
     }
 
-    /// Asks before `work` runs. That returns the text of its success.
+    /// Asks before `work` runs. That returns the text of its success. The question follows the
+    /// signals that `consequences` reads, because the cluster may change while it is open.
     pub(crate) fn ask<F: Future<Output = Result<String>> + 'static>(
         self,
-        consequences: String,
+        consequences: impl Fn() -> String + 'static,
         label: String,
         work: impl Fn() -> F + 'static,
     ) {
         if self.admit() {
             self.progress.set(Progress::Idle);
-            self.asked.set(Some((consequences, label, Rc::new(move || Box::pin(work())))));
+            let work: Work = Rc::new(move || Box::pin(work()));
+            self.asked.set(Some((Rc::new(consequences), label, work)));
             move_focus_after_render(&["[data-section]:not([hidden]) .question"]);
         }
     }
@@ -96,8 +99,9 @@ impl Actions {
 
 #[component]
 pub(crate) fn Outcome(actions: Actions) -> impl IntoView {
+    let consequences = move || actions.asked.get().map(|(consequences, ..)| consequences());
     let question = move || {
-        let (consequences, label, _) = actions.asked.get()?;
+        let (_, label, _) = actions.asked.get()?;
         let confirm = move |_| {
             if let Some((_, _, work)) = actions.asked.get_untracked() {
                 actions.run(work());

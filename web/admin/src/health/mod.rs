@@ -217,9 +217,7 @@ fn MemberRow(
     };
     let ask = move |operation: Operation| {
         untrack(|| {
-            row()
-                .filter(|_| is_fresh.get())
-                .map(|row| operation.ask(page, actions, &survey.get(), &row))
+            row().filter(|_| is_fresh.get()).map(|row| operation.ask(page, actions, survey, row))
         });
     };
     view! {

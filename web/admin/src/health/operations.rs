@@ -82,10 +82,22 @@ impl Operation {
         }
     }
 
-    pub(super) fn ask(self, page: PageHandle, actions: Actions, survey: &Survey, row: &Row) {
+    pub(super) fn ask(
+        self,
+        page: PageHandle,
+        actions: Actions,
+        survey: RwSignal<Survey>,
+        row: Row,
+    ) {
         let label = format!("{} {}", self.label(), row.name());
-        let (consequences, survey, row) =
-            (self.consequences(survey, row), survey.clone(), row.clone());
+        let (id, at_first) = (row.member.id, self.consequences(&survey.read(), &row));
+        let consequences = move || {
+            let survey = survey.read();
+            // Without a leader, a survey may not know who votes.
+            let row = survey.leader().and(survey.rows.iter().find(|row| row.member.id == id));
+            row.map_or_else(|| at_first.clone(), |row| self.consequences(&survey, row))
+        };
+        let survey = survey.get();
         actions.ask(consequences, label, move || {
             let (survey, row) = (survey.clone(), row.clone());
             with_retries(move || self.run(page, survey.clone(), row.clone()))
@@ -152,10 +164,11 @@ pub(super) fn AddServer(
     let submit = move |event: web_sys::SubmitEvent| {
         event.prevent_default();
         let [name, url] = [name, url].map(|field| field.get_untracked().trim().to_owned());
-        let consequences = format!(
+        let text = format!(
             "{name} joins as a learner, without a vote, so the majority stays as it is. Promote it \
              once it has caught up."
         );
+        let consequences = move || text.clone();
         actions.ask(consequences, format!("Add {name}"), move || {
             let (name, url) = (name.clone(), url.clone());
             with_retries(move || add(page, name.clone(), url.clone()))
