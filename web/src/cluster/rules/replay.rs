@@ -97,11 +97,20 @@ impl Recorder {
         self.members.iter().find(|it| it.name == winner.name && it.runs() && leads(it))?;
         let is_winners = |m: &RecordedMessage, kind| m.kind == kind && m.from == winner.name;
         let last = sent.iter().rfind(|m| is_winners(m, Kind::Vote))?.at;
-        let earliest = previous_win.max(last - ELECTION_MS).min(last);
-        let first = sent.iter().position(|m| m.kind == Kind::Vote && m.at >= earliest)?;
         let entry = sent.iter().find(|m| m.at >= last && is_winners(m, Kind::Append));
-        let (begin, end) = (sent[first].at, won.max(entry.map_or(last, |m| m.at) + ANSWERS_MS));
-        let (earlier, sent) = sent[..sent.partition_point(|m| m.at <= end)].split_at(first);
+        let end = won.max(entry.map_or(last, |m| m.at) + ANSWERS_MS);
+        let sent = &sent[..sent.partition_point(|m| m.at <= end)];
+        // Trials from before the loss of the leader, as after a partition, belong to no election.
+        let is_loss =
+            |(at, old, new): &&Change<'_>| *at <= last && leads(old) && old.runs() && !new.runs();
+        let loss = changes.iter().rfind(is_loss);
+        let last_sign =
+            loss.and_then(|it| sent.iter().rfind(|m| m.at <= it.0 && m.from == it.1.name));
+        let led_until = last_sign.map_or(previous_win, |m| m.at.max(previous_win));
+        let earliest = led_until.max(last - ELECTION_MS).min(last);
+        let first = sent.iter().position(|m| m.kind == Kind::Vote && m.at >= earliest)?;
+        let begin = sent[first].at;
+        let (earlier, sent) = sent.split_at(first);
         let before = self.members_before(&changes, |at| at >= begin);
         let mut after = self.members_before(&changes, |at| at > end);
         let is_other_leader = |member: &&Member| leads(member) && member.name != winner.name;
@@ -303,6 +312,17 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_trial_before_the_crash_of_the_leader_is_no_part_of_the_election() {
+        let crashed = Member { process_state: ProcessState::Down, ..member("1", Role::Leader, 3) };
+        let mut recorder = recorded(3, &crashed, 3700.0, 5003.0);
+        let election = recorder.election();
+        recorder.record_message(&sent("3", "1", Kind::Vote, 3500.0));
+        recorder.record_message(&sent("1", "3", Kind::Append, 3600.0));
+        assert!(election.is_some());
+        assert_eq!(recorder.election(), election);
     }
 
     #[test]

@@ -205,6 +205,10 @@ impl Live {
             self.player.handle_win(&winner.name, before);
         }
         if let Some(news) = news.flatten() {
+            if news == News::Elected {
+                // Until this election is offered, the button would replay the one before it.
+                self.player.election.set(None);
+            }
             let faults = self.page.experiments.faults.get_untracked();
             set_timeout(move || self.offer_replay(news, faults), REPLAY_DELAY);
         }
