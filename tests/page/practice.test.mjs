@@ -146,6 +146,7 @@ scene('a fragment that names the practice cluster starts no task', async (stage)
 scene('no link ends the members, and all lessons share one other tab', async (stage) => {
   const { browser, owner, contents, before } = await ownedCluster(stage);
   const follow = (name) => owner.page.getByRole('link', { name }).click();
+  await owner.page.getByRole('button', { name: 'Show the logs and lessons' }).click();
   const practice = await browser.opens(() => follow('Rescue from a backup'));
   await practice.says('[data-part=manager]', /leads/);
   await owner.show();

@@ -15,7 +15,7 @@ scene('the page says whether its data stays, and how much room is left', async (
   await answerPersist(browser, hub, 'denied');
   const refused = await browser.open('/');
   await refused.leader();
-  await refused.says(ROOM, /^Data in this browser: [\d.]+ [KM]iB used, [\d.]+ [GM]iB left by its/);
+  await refused.says(ROOM, /^Data in this browser: [\d.]+ [kM]B used, [\d.]+ [GM]B left by its/);
   await refused.says(ROOM, /has not agreed: it may remove it when the disk gets full\.$/);
   assert.equal(await refused.page.evaluate(() => navigator.storage.persisted()), false);
 
@@ -28,7 +28,7 @@ scene('the page says whether its data stays, and how much room is left', async (
     handle.truncate(bytes);
     handle.close();
   }, LARGE);
-  await refused.says(ROOM, /: 3\d\d\.\d MiB used/);
+  await refused.says(ROOM, /: 3\d\d MB used/);
   await refused.close();
 
   await answerPersist(browser, hub, 'granted');
