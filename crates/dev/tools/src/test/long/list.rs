@@ -166,7 +166,10 @@ pub(crate) const LONG_TESTS: &[LongTest] = &[
         about: "the browser tests: frozen and hidden tabs, the largest answers, a class of thirty",
         unit: "tests",
         covers: &["crates", "tests/page", "web", "worker"],
-        round: Round::Once(IN_BROWSERS, |it| step_tests("browser", true, it)),
+        round: Round::Once(
+            &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package],
+            |it| step_tests("browser", true, it),
+        ),
     },
     LongTest {
         name: "lessons",
