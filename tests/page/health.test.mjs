@@ -79,6 +79,12 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await operate(tab, 'Promote c', /Then 3 of 3 voters answer/);
   await tab.says(MAJORITY, /^3 of 3 voters/);
 
+  // A question predicts nothing for a cluster that has lost its leader meanwhile.
+  await press(tab, 'Remove b');
+  await tab.says('.question', /Then 2 of 2 voters answer/);
+  for (const server of servers.slice(1)) await server.kill();
+  await tab.says('.question', /not possible now/);
+
   // Without a majority, nothing is offered that needs one.
   await Promise.all([servers[1].kill(), servers[2].kill()]);
   await tab.says(MAJORITY, /^1 of 3 voters answer.* Nothing can be written/);

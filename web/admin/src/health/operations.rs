@@ -21,6 +21,9 @@ use crate::rules::texts::start_hint;
 const ATTEMPTS: u32 = 14;
 const RETRY_MS: u32 = 500;
 
+const IMPOSSIBLE: &str =
+    "The cluster has changed since you chose this, and it is not possible now.";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Operation {
     Promote,
@@ -90,16 +93,15 @@ impl Operation {
         row: Row,
     ) {
         let label = format!("{} {}", self.label(), row.name());
-        let (id, at_first) = (row.member.id, self.consequences(&survey.read(), &row));
+        let id = row.member.id;
         let consequences = move || {
             let survey = survey.read();
-            // Without a leader, a survey may not know who votes.
-            let row = survey.leader().and(survey.rows.iter().find(|row| row.member.id == id));
-            row.map_or_else(|| at_first.clone(), |row| self.consequences(&survey, row))
+            let row = survey.rows.iter().find(|row| row.member.id == id);
+            row.filter(|row| Self::possible(&survey, row).contains(&self))
+                .map_or_else(|| IMPOSSIBLE.into(), |row| self.consequences(&survey, row))
         };
-        let survey = survey.get();
         actions.ask(consequences, label, move || {
-            let (survey, row) = (survey.clone(), row.clone());
+            let (survey, row) = (survey.get_untracked(), row.clone());
             with_retries(move || self.run(page, survey.clone(), row.clone()))
         });
     }
