@@ -58,7 +58,8 @@ async function enter(room) {
     const id = `${Date.now()}-${crypto.randomUUID().slice(0, 8)}`;
     report(
       board.put(`cards/todo/${id}`, text).catch((/** @type {Error} */ error) => {
-        input.value ||= text;
+        // The text returns to the field, before any that was typed since.
+        input.value = `${text} ${input.value}`.trim();
         throw error;
       }),
     );

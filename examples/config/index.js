@@ -7,7 +7,7 @@ import { connect } from 'kvorum/client';
 
 /** @typedef {{ KVORUM: { fetch: typeof fetch }, TOKEN?: string }} Env */
 
-// How long the configuration is cached. This bounds the load on the cluster.
+// How long the configuration is cached. Each request that finds it expired reads the cluster.
 const CACHE_MS = 5000;
 const HEADERS = {
   'Content-Type': 'application/json',

@@ -25,8 +25,9 @@ export class NoteView {
     this.#onClose = onClose;
     this.#button.onclick = () => this.#edit(etcd, id);
     this.#part('.cancel').onclick = () => this.cancel();
-    this.#form.onkeydown = (/** @type {KeyboardEvent} */ { key }) => {
-      if (key === 'Escape') this.cancel();
+    this.#form.onkeydown = (/** @type {KeyboardEvent} */ { key, isComposing }) => {
+      // In an input method, as for Japanese, Escape only ends the composition of a word.
+      if (key === 'Escape' && !isComposing) this.cancel();
     };
   }
 

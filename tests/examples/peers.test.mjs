@@ -116,6 +116,7 @@ scene(
     await bo.page.press('li:first-child .edit', 'Enter');
     await bo.shows('li:first-child .error', /somebody else is editing/);
     await ann.page.keyboard.type(', upstairs');
+    await ann.page.dispatchEvent('textarea:focus', 'keydown', { key: 'Escape', isComposing: true });
     await checkLooks(ann.page, 'peers');
     await save(ann);
     await bo.shows('.text', /at noon, upstairs\n/);

@@ -69,6 +69,7 @@ scene('two pages share the board of their room, and no other', async (stage) => 
   await click(bob, '#todo li:first-child .on');
   await shows(ann, '#doing li p', '<b>one</b>');
   await shows(ann, '#news', '“<b>one</b>” is in Doing.');
+  await bob.page.$eval('#text', (field) => field.removeAttribute('maxlength'));
   await bob.page.fill('#text', 'x'.repeat(281));
   await bob.page.press('#text', 'Enter');
   await shows(bob, '#error', 'a text has at most 280 characters');
@@ -112,9 +113,13 @@ scene('a note is typed and dragged in two browsers, through a break', async (sta
   assert.ok(Math.abs((await place(ann)).x - from.x - 300) < 2);
   await until('the same place', async () => (await place(bob)).x === (await place(ann)).x);
 
+  // The field takes no text that the rule would refuse, and the rule does not rely on that.
   await page.fill('textarea', 'x'.repeat(281));
+  await bothShow('x'.repeat(280));
+  await page.$eval('textarea', (field) => field.removeAttribute('maxlength'));
+  await page.fill('textarea', 'y'.repeat(281));
   await ann.says('#error', /^a text has at most 280 characters$/);
-  await bothShow('estimate the login page');
+  await bothShow('x'.repeat(280));
   await bob.page.click('.remove');
   await page.locator('article').waitFor({ state: 'detached' });
 });
