@@ -36,14 +36,15 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await operate(tab, 'Defragment b', /keeps serving/);
   await tab.says('.said', /^b is defragmented/);
 
-  const status = await fetch(`${servers[1].url}/v3/maintenance/status`, {
-    method: 'POST',
-    body: '{}',
-  });
-  const memberID = (await status.json()).header.member_id;
-  const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'NOSPACE', memberID });
-  await fetch(`${servers[1].url}/v3/maintenance/alarm`, { method: 'POST', body });
-  await tab.says(`${row('b')} [data-alarms]`, /NOSPACE/);
+  for (const { name, url } of servers.slice(0, 2)) {
+    const status = await fetch(`${url}/v3/maintenance/status`, { method: 'POST', body: '{}' });
+    const memberID = (await status.json()).header.member_id;
+    const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'NOSPACE', memberID });
+    await fetch(`${url}/v3/maintenance/alarm`, { method: 'POST', body });
+    await tab.says(`${row(name)} [data-alarms]`, /NOSPACE/);
+  }
+  await operate(tab, 'Disarm a', /those of other members still hold/);
+  await tab.says(`${row('a')} [data-alarms]`, /none/);
   await operate(tab, 'Disarm b', /Writes are accepted again/);
   await tab.says(`${row('b')} [data-alarms]`, /none/);
 
@@ -84,6 +85,7 @@ scene('each server answers for itself, and one that is down is unknown', async (
   await tab.says('.question', /Then 2 of 2 voters answer/);
   for (const server of servers.slice(1)) await server.kill();
   await tab.says('.question', /not possible now/);
+  assert.ok(await tab.page.locator('.question .danger').isDisabled());
 
   // Without a majority, nothing is offered that needs one.
   await Promise.all([servers[1].kill(), servers[2].kill()]);

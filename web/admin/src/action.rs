@@ -10,10 +10,13 @@ use leptos::prelude::*;
 
 use crate::page::{PageHandle, explain};
 
+const IMPOSSIBLE: &str =
+    "The cluster has changed since you chose this, and it is not possible now.";
 const SKIPPED: &str =
     "Your last change was not sent, because the one before it had no answer yet. Make it again.";
 
-type Consequences = Rc<dyn Fn() -> String>;
+/// What a change would do now; `None` if it is no longer possible.
+type Consequences = Rc<dyn Fn() -> Option<String>>;
 type Work = Rc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>>>>>;
 
 /// The change that waits for its confirmation, and the outcome of the last one.
@@ -61,7 +64,7 @@ impl Actions {
     /// signals that `consequences` reads, because the cluster may change while it is open.
     pub(crate) fn ask<F: Future<Output = Result<String>> + 'static>(
         self,
-        consequences: impl Fn() -> String + 'static,
+        consequences: impl Fn() -> Option<String> + 'static,
         label: String,
         work: impl Fn() -> F + 'static,
     ) {
@@ -99,7 +102,7 @@ impl Actions {
 
 #[component]
 pub(crate) fn Outcome(actions: Actions) -> impl IntoView {
-    let consequences = move || actions.asked.get().map(|(consequences, ..)| consequences());
+    let consequences = move || actions.asked.get().and_then(|(consequences, ..)| consequences());
     let question = move || {
         let (_, label, _) = actions.asked.get()?;
         let confirm = move |_| {
@@ -109,12 +112,13 @@ pub(crate) fn Outcome(actions: Actions) -> impl IntoView {
         };
         Some(view! {
             <div class="question notice" role="group" tabindex="-1" aria-label=label.clone()>
-                <p>{consequences}</p>
+                <p>{move || consequences().unwrap_or_else(|| IMPOSSIBLE.into())}</p>
                 <div class="actions">
                     <button type="button" on:click=move |_| actions.asked.set(None)>
                         "Cancel"
                     </button>
-                    <button type="button" class="danger" on:click=confirm>{label.clone()}</button>
+                    <button type="button" class="danger" disabled=move || consequences().is_none()
+                        on:click=confirm>{label.clone()}</button>
                 </div>
             </div>
         })

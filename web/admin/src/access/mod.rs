@@ -119,7 +119,7 @@ impl State {
             consequences += " Logins can be turned on only if the user root has the role root.";
         }
         let work = move || self.send(vec![request.clone()], "Done.".into());
-        self.actions.ask(move || consequences.clone(), label, work);
+        self.actions.ask(move || Some(consequences.clone()), label, work);
     }
 
     fn is_root(self) -> bool {

@@ -21,9 +21,6 @@ use crate::rules::texts::start_hint;
 const ATTEMPTS: u32 = 14;
 const RETRY_MS: u32 = 500;
 
-const IMPOSSIBLE: &str =
-    "The cluster has changed since you chose this, and it is not possible now.";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Operation {
     Promote,
@@ -55,6 +52,10 @@ impl Operation {
 
     fn consequences(self, survey: &Survey, row: &Row) -> String {
         let name = row.name();
+        let has_other_alarm = |other: &Row| {
+            let has_alarm = survey.alarms(other).is_some_and(|alarms| !alarms.is_empty());
+            has_alarm && other.member.id != row.member.id
+        };
         match self {
             Promote if row.member.is_guest && survey.voters().0 % 2 == 1 => format!(
                 "{name} is a guest, and votes only if that makes the number of voters odd. It is \
@@ -71,6 +72,10 @@ impl Operation {
                      replace the member first. The majority stays as it is."
                 )
             }
+            Disarm if survey.rows.iter().any(has_other_alarm) => format!(
+                "The alarms of {name} end, but those of other members still hold. The majority \
+                 stays as it is."
+            ),
             Disarm => format!(
                 "Writes are accepted again, unless {name} still lacks space: delete keys and \
                  compact first. The majority stays as it is."
@@ -96,9 +101,8 @@ impl Operation {
         let id = row.member.id;
         let consequences = move || {
             let survey = survey.read();
-            let row = survey.rows.iter().find(|row| row.member.id == id);
-            row.filter(|row| Self::possible(&survey, row).contains(&self))
-                .map_or_else(|| IMPOSSIBLE.into(), |row| self.consequences(&survey, row))
+            let row = survey.rows.iter().find(|row| row.member.id == id)?;
+            Self::possible(&survey, row).contains(&self).then(|| self.consequences(&survey, row))
         };
         actions.ask(consequences, label, move || {
             let (survey, row) = (survey.get_untracked(), row.clone());
@@ -170,7 +174,7 @@ pub(super) fn AddServer(
             "{name} joins as a learner, without a vote, so the majority stays as it is. Promote it \
              once it has caught up."
         );
-        let consequences = move || text.clone();
+        let consequences = move || Some(text.clone());
         actions.ask(consequences, format!("Add {name}"), move || {
             let (name, url) = (name.clone(), url.clone());
             with_retries(move || add(page, name.clone(), url.clone()))

@@ -179,7 +179,9 @@ impl Survey {
         let (all, up) = self.voters();
         match self.votes(row) {
             true if !self.can_spare(row) => {
-                "Then the voters that answer would be no majority, so the leader refuses it.".into()
+                "Then the voters that answer would be no majority, so the leader refuses it unless \
+                 more of them return."
+                    .into()
             }
             true => format!("Then {}", majority(all - 1, up - usize::from(row.answer.is_ok()))),
             false => "It has no vote, so the majority stays as it is.".into(),
@@ -238,7 +240,7 @@ mod tests {
         let spared: Vec<bool> = survey.rows.iter().map(|row| survey.can_spare(row)).collect();
         assert_eq!(spared, [false, false, true, true]);
         let after = |index: usize| survey.after_removal(&survey.rows[index]);
-        assert!(after(1).ends_with("would be no majority, so the leader refuses it."));
+        assert!(after(1).contains("would be no majority, so the leader refuses it"));
         assert!(after(2).starts_with("Then 2 of 2") && after(3).contains("no vote"));
         assert!(survey.with_another_voter().starts_with("Then 3 of 4 voters answer, and a write"));
     }
