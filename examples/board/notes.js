@@ -32,7 +32,11 @@ export function showNotes(notes, report, fail) {
       const note = elements.get(id);
       const [x, y] = (values.get(`${id}/place`) ?? '').split(' ').map(Number);
       note.style.cssText = `--x: ${within(x)}%; --y: ${within(y)}%`;
-      if ($('textarea', note).value !== text) $('textarea', note).value = text;
+      const field = $('textarea', note);
+      if (field.value !== text) field.value = text;
+      // The field cuts a longer text, which the rule would refuse as a whole.
+      $('small', note).textContent =
+        text.length < field.maxLength ? '' : 'Full: no more text fits.';
     }
   };
   notes.live('', { prefix: true, initial: [], onStatus }).subscribe(show, fail);

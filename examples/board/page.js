@@ -105,7 +105,7 @@ function element(board, card, index) {
     $(name, item).hidden = !column;
     $(name, item).onclick = () => report(move(board, card, column));
   }
-  $('.delete', item).onclick = () => report(board.delete(card.key));
+  $('.delete', item).onclick = () => report(remove(board, card));
   return item;
 }
 
@@ -121,6 +121,17 @@ function move(board, { key, value, modRevision }, column) {
     if: [{ key, modRevision }],
     then: [{ delete: key }, { put: [`cards/${column}/${key.split('/').pop()}`, value] }],
   });
+}
+
+/**
+ * Deletes a card in every column, because a move may not be shown yet.
+ *
+ * @param {any} board
+ * @param {Card} card
+ */
+function remove(board, { key }) {
+  const id = key.split('/').pop();
+  return board.txn({ then: COLUMNS.map((column) => ({ delete: `cards/${column}/${id}` })) });
 }
 
 /** @param {Promise<unknown>} write */

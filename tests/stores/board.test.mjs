@@ -69,12 +69,17 @@ scene('two pages share the board of their room, and no other', async (stage) => 
   await click(bob, '#todo li:first-child .on');
   await shows(ann, '#doing li p', '<b>one</b>');
   await shows(ann, '#news', '“<b>one</b>” is in Doing.');
-  await bob.page.$eval('#text', (field) => field.removeAttribute('maxlength'));
   await bob.page.fill('#text', 'x'.repeat(281));
   await bob.page.press('#text', 'Enter');
   await shows(bob, '#error', 'a text has at most 280 characters');
   await click(ann, '#todo .delete');
   await shows(bob, 'li p', '<b>one</b>');
+
+  // A deletion follows a move that the page does not show yet.
+  await bob.page.$eval('li', (card) => {
+    for (const button of ['.on', '.delete']) card.querySelector(button).click();
+  });
+  await shows(ann, 'li p');
 
   await shows(other, '#todo .count', '0');
   assert.deepEqual(await texts(other, 'li p'), []);
@@ -116,6 +121,7 @@ scene('a note is typed and dragged in two browsers, through a break', async (sta
   // The field takes no text that the rule would refuse, and the rule does not rely on that.
   await page.fill('textarea', 'x'.repeat(281));
   await bothShow('x'.repeat(280));
+  await ann.says('article small', /^Full/);
   await page.$eval('textarea', (field) => field.removeAttribute('maxlength'));
   await page.fill('textarea', 'y'.repeat(281));
   await ann.says('#error', /^a text has at most 280 characters$/);
