@@ -19,6 +19,11 @@ test('seeded lives have one owner, lose no write, repeat no event, and end each 
   for (const outcome of SEED ? [] : reached) assert.match(outcomes, outcome);
 });
 
+test('a visible tab that cannot get the lock after cleared storage is served by a hidden one', () => {
+  const seed = 1799409778;
+  return new Life(new Simulation(seed)).play(seed, 20);
+});
+
 /** A test with a client in each of three tabs, of which the last is visible. */
 function withTabs(name, play) {
   test(name, async () => {

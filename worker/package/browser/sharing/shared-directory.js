@@ -51,6 +51,8 @@ const QUEUED_TICKS = 70;
 const PAUSE_TICKS = 2;
 /** … and this client leaves the members to an owner that answers for this long. */
 const FAILURE_TICKS = 60;
+/** A hidden client that gets the members back after a handover keeps them from that heir this long. */
+const HANDOVER_TICKS = 10;
 
 /** @implements {Transport} */
 export class SharedDirectory {
@@ -95,6 +97,12 @@ export class SharedDirectory {
   #endError;
   #finish = () => {};
   #finished;
+  /**
+   * The client to which this one has last handed over, unless this tab was visible since.
+   *
+   * @type {{ id: string, until: number } | undefined}
+   */
+  #heir;
   #isOpen = false;
   /** Whether another owner has answered since this client began its last start. */
   #hasOwnerAnswered = false;
@@ -354,6 +362,7 @@ export class SharedDirectory {
   #changeVisibility() {
     if (this.#ownerWithoutKnock) this.#requests.sendQueued(this.#ownerWithoutKnock);
     if (!this.#browser.isVisible()) return this.#lockRequest?.abort();
+    this.#heir = undefined;
     this.#seekLock();
     if (this.#wantsMembers) this.#knock();
   }
@@ -428,8 +437,15 @@ export class SharedDirectory {
   /** @param {Message} knock */
   #answerKnock(knock) {
     if (this.state === 'following' || this.#browser.isFrozen()) return;
-    const handsOver = this.state === 'owning' && knock.wantsMembers && !this.#browser.isVisible();
-    if (handsOver) this.#stopOwning();
+    // After site data is cleared, the heir may wait for another lock than this page releases. Its
+    // calls would starve if each new term ended at its knock.
+    const hasMissed = this.#heir?.id === knock.from && this.#ticks < this.#heir.until;
+    const isWanted = knock.wantsMembers && !hasMissed;
+    const handsOver = this.state === 'owning' && isWanted && !this.#browser.isVisible();
+    if (handsOver) {
+      this.#heir = { id: knock.from, until: this.#ticks + HANDOVER_TICKS };
+      this.#stopOwning();
+    }
     if (this.state === 'owning' && !handsOver) this.#term?.receive(knock);
     else this.#channel.post({ from: this.#id, to: knock.from, notice: 'busy' });
   }
