@@ -229,7 +229,8 @@ scene(
 
 for (const [megabytes, bytes, least] of [
   [5, 100_000, 3],
-  [10, 100_000, 20],
+  // The times of the flushes decide whether this file can double once more, and hold 24 values.
+  [10, 100_000, 12],
   [40, 500_000, 40],
   [100, 100_000, 400],
   [100, 300_000, 100],
