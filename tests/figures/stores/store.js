@@ -92,7 +92,8 @@ async function turn(what, ms) {
   while (performance.now() < end) {
     count += 1;
     const begun = performance.now();
-    await store[what](`k${count % 1000}`, value);
+    const key = `k${count % 1000}`;
+    await (what === 'put' ? store.put(key, value) : store.get(key));
     times.push(performance.now() - begun);
   }
   return times;
