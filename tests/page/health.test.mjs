@@ -88,7 +88,6 @@ scene('each server answers for itself, and one that is down is unknown', async (
   assert.ok(await tab.page.locator('.question .danger').isDisabled());
 
   // Without a majority, nothing is offered that needs one.
-  await Promise.all([servers[1].kill(), servers[2].kill()]);
   await tab.says(MAJORITY, /^1 of 3 voters answer.* Nothing can be written/);
   await tab.says('.operations button', /^Defragment a$/);
   stage.expects(...HUB_GONE);

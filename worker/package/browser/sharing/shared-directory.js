@@ -51,8 +51,8 @@ const QUEUED_TICKS = 70;
 const PAUSE_TICKS = 2;
 /** … and this client leaves the members to an owner that answers for this long. */
 const FAILURE_TICKS = 60;
-/** A hidden client that gets the members back after a handover keeps them from that heir this long. */
-const HANDOVER_TICKS = 10;
+/** The least time between two handovers of a hidden client to the same successor. */
+const HANDOVER_INTERVAL_TICKS = 10;
 
 /** @implements {Transport} */
 export class SharedDirectory {
@@ -98,11 +98,12 @@ export class SharedDirectory {
   #finish = () => {};
   #finished;
   /**
-   * The client to which this one has last handed over, unless this tab was visible since.
+   * The successor of the last handover, and the tick until which it gets no second one. Cleared
+   * when this tab becomes visible.
    *
    * @type {{ id: string, until: number } | undefined}
    */
-  #heir;
+  #successor;
   #isOpen = false;
   /** Whether another owner has answered since this client began its last start. */
   #hasOwnerAnswered = false;
@@ -362,7 +363,7 @@ export class SharedDirectory {
   #changeVisibility() {
     if (this.#ownerWithoutKnock) this.#requests.sendQueued(this.#ownerWithoutKnock);
     if (!this.#browser.isVisible()) return this.#lockRequest?.abort();
-    this.#heir = undefined;
+    this.#successor = undefined;
     this.#seekLock();
     if (this.#wantsMembers) this.#knock();
   }
@@ -437,13 +438,13 @@ export class SharedDirectory {
   /** @param {Message} knock */
   #answerKnock(knock) {
     if (this.state === 'following' || this.#browser.isFrozen()) return;
-    // After site data is cleared, the heir may wait for another lock than this page releases. Its
-    // calls would starve if each new term ended at its knock.
-    const hasMissed = this.#heir?.id === knock.from && this.#ticks < this.#heir.until;
-    const isWanted = knock.wantsMembers && !hasMissed;
+    // After site data is cleared, old and new pages have separate locks, so a handover may not reach
+    // its successor. The successor's calls would starve if each of its knocks ended a term.
+    const isRepeat = this.#successor?.id === knock.from && this.#ticks < this.#successor.until;
+    const isWanted = knock.wantsMembers && !isRepeat;
     const handsOver = this.state === 'owning' && isWanted && !this.#browser.isVisible();
     if (handsOver) {
-      this.#heir = { id: knock.from, until: this.#ticks + HANDOVER_TICKS };
+      this.#successor = { id: knock.from, until: this.#ticks + HANDOVER_INTERVAL_TICKS };
       this.#stopOwning();
     }
     if (this.state === 'owning' && !handsOver) this.#term?.receive(knock);
