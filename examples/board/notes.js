@@ -3,7 +3,7 @@
 //   ID/text    what the note says
 //   ID/place   "X Y", each in percent of the way across the wall
 
-/** @typedef {(write: Promise<unknown>) => void} Report */
+/** @typedef {(error: unknown) => void} Fail Shows an error to the user. */
 
 /** @type {Record<string, number[]>} */
 const ARROWS = { ArrowLeft: [-20, 0], ArrowRight: [20, 0], ArrowUp: [0, -20], ArrowDown: [0, 20] };
@@ -11,12 +11,12 @@ const ARROWS = { ArrowLeft: [-20, 0], ArrowRight: [20, 0], ArrowUp: [0, -20], Ar
 /** @type {(selector: string, within?: ParentNode) => any} */
 const $ = (selector, within = document) => within.querySelector(selector);
 
-/** @param {any} notes @param {Report} report @param {(error: unknown) => void} fail */
-export function showNotes(notes, report, fail) {
+/** @param {any} notes @param {Fail} fail */
+export function showNotes(notes, fail) {
   const elements = new Map();
   /** @param {{ connected: boolean, pending: number }} status */
   const onStatus = ({ connected, pending }) => {
-    $('#saved').textContent = !connected ? 'Reconnecting…' : pending ? 'Saving…' : 'Saved';
+    $('#saved').textContent = !connected ? 'Reconnecting…' : pending ? 'Saving…' : 'Up to date';
   };
   /** @param {Array<{ key: string, value: string }>} kvs */
   const show = (kvs) => {
@@ -28,7 +28,7 @@ export function showNotes(notes, report, fail) {
         elements.delete(id);
         continue;
       }
-      if (!elements.has(id)) elements.set(id, $('#wall').appendChild(element(notes, id, report)));
+      if (!elements.has(id)) elements.set(id, $('#wall').appendChild(element(notes, id, fail)));
       const note = elements.get(id);
       const [x, y] = (values.get(`${id}/place`) ?? '').split(' ').map(Number);
       note.style.cssText = `--x: ${within(x)}%; --y: ${within(y)}%`;
@@ -42,8 +42,8 @@ export function showNotes(notes, report, fail) {
   notes.live('', { prefix: true, initial: [], onStatus }).subscribe(show, fail);
   $('#add-note').onclick = () => {
     const [id, offset] = [crypto.randomUUID().slice(0, 13), 5 + ((15 * elements.size) % 90)];
-    report(notes.put(`${id}/place`, `${offset} ${offset}`));
-    report(notes.put(`${id}/text`, ''));
+    notes.put(`${id}/place`, `${offset} ${offset}`).catch(fail);
+    notes.put(`${id}/text`, '').catch(fail);
     $('textarea', elements.get(id)).focus();
   };
 }
@@ -51,12 +51,12 @@ export function showNotes(notes, report, fail) {
 /** @param {number} percent */
 const within = (percent) => Math.min(Math.max(percent || 0, 0), 100).toFixed(2);
 
-/** @param {any} notes @param {string} id @param {Report} report */
-function element(notes, id, report) {
+/** @param {any} notes @param {string} id @param {Fail} fail */
+function element(notes, id, fail) {
   const note = $('#note').content.firstElementChild.cloneNode(true);
   const [grip, text] = [$('.grip', note), $('textarea', note)];
   /** @param {string} part @param {string} value */
-  const put = (part, value) => report(notes.put(`${id}/${part}`, value, { coalesce: true }));
+  const put = (part, value) => notes.put(`${id}/${part}`, value, { coalesce: true }).catch(fail);
   /** @param {DOMRect} from @param {number[]} pixels */
   const move = (from, [right, down]) => {
     const wall = $('#wall').getBoundingClientRect();
@@ -65,7 +65,7 @@ function element(notes, id, report) {
     put('place', `${within(100 * x)} ${within(100 * y)}`);
   };
   text.oninput = () => put('text', text.value);
-  $('.remove', note).onclick = () => report(notes.delete(`${id}/`, { prefix: true }));
+  $('.remove', note).onclick = () => notes.delete(`${id}/`, { prefix: true }).catch(fail);
   grip.onkeydown = (/** @type {KeyboardEvent} */ event) => {
     if (!ARROWS[event.key]) return;
     event.preventDefault();

@@ -16,6 +16,12 @@ const COLUMNS = ['todo', 'doing', 'done'];
 /** @type {(selector: string, within?: ParentNode) => any} */
 const $ = (selector, within = document) => within.querySelector(selector);
 
+// An error stays until it is dismissed, because a later write that succeeds does not undo it.
+$('#dismiss').onclick = () => {
+  $('#error').textContent = '';
+  $('#text').focus();
+};
+
 const room = new URLSearchParams(location.search).get('room');
 if (room) enter(room).catch(fail);
 else location.replace(`?room=${crypto.randomUUID().slice(0, 13)}`);
@@ -46,7 +52,7 @@ async function enter(room) {
     $('#news').textContent = news?.value ?? '';
   }, fail);
 
-  showNotes(board.namespace('notes/'), report, fail);
+  showNotes(board.namespace('notes/'), fail);
 
   const input = $('#text');
   $('form').onsubmit = (/** @type {Event} */ event) => {
@@ -56,13 +62,11 @@ async function enter(room) {
     input.value = '';
     // Keys are in order, so the time keeps cards in the order of their creation.
     const id = `${Date.now()}-${crypto.randomUUID().slice(0, 8)}`;
-    report(
-      board.put(`cards/todo/${id}`, text).catch((/** @type {Error} */ error) => {
-        // The text returns to the field, before any that was typed since.
-        input.value = `${text} ${input.value}`.trim();
-        throw error;
-      }),
-    );
+    board.put(`cards/todo/${id}`, text).catch((/** @type {Error} */ error) => {
+      // The text returns to the field, before any that was typed since.
+      input.value = `${text} ${input.value}`.trim();
+      fail(error);
+    });
   };
   $('fieldset').disabled = false;
   const { signal } = await board.present(`people/${crypto.randomUUID()}`, '');
@@ -103,9 +107,9 @@ function element(board, card, index) {
     ['.on', COLUMNS[index + 1]],
   ]) {
     $(name, item).hidden = !column;
-    $(name, item).onclick = () => report(move(board, card, column));
+    $(name, item).onclick = () => move(board, card, column).catch(fail);
   }
-  $('.delete', item).onclick = () => report(remove(board, card));
+  $('.delete', item).onclick = () => remove(board, card).catch(fail);
   return item;
 }
 
@@ -132,13 +136,6 @@ function move(board, { key, value, modRevision }, column) {
 function remove(board, { key }) {
   const id = key.split('/').pop();
   return board.txn({ then: COLUMNS.map((column) => ({ delete: `cards/${column}/${id}` })) });
-}
-
-/** @param {Promise<unknown>} write */
-function report(write) {
-  write.then(() => {
-    $('#error').textContent = '';
-  }, fail);
 }
 
 /** @param {any} error */

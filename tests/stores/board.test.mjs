@@ -70,8 +70,12 @@ scene('two pages share the board of their room, and no other', async (stage) => 
   await shows(ann, '#doing li p', '<b>one</b>');
   await shows(ann, '#news', '“<b>one</b>” is in Doing.');
   await bob.page.fill('#text', 'x'.repeat(281));
-  await bob.page.press('#text', 'Enter');
+  await bob.page.$eval('#text', (input) => {
+    input.form.requestSubmit();
+    input.value = 'typed meanwhile';
+  });
   await shows(bob, '#error', 'a text has at most 280 characters');
+  assert.equal(await bob.page.inputValue('#text'), `${'x'.repeat(281)} typed meanwhile`);
   await click(ann, '#todo .delete');
   await shows(bob, 'li p', '<b>one</b>');
 
@@ -81,9 +85,15 @@ scene('two pages share the board of their room, and no other', async (stage) => 
   });
   await shows(ann, 'li p');
 
+  // The refusal outlasts these writes, until it is dismissed.
+  await shows(bob, 'li p');
+  assert.deepEqual(await texts(bob, '#error'), ['a text has at most 280 characters']);
+  await click(bob, '#dismiss');
+  await bob.page.locator('#dismiss').waitFor({ state: 'hidden' });
+
   await shows(other, '#todo .count', '0');
   assert.deepEqual(await texts(other, 'li p'), []);
-  for (const tab of [ann, other]) assert.deepEqual(await texts(tab, '#error'), ['']);
+  for (const tab of [ann, bob, other]) assert.deepEqual(await texts(tab, '#error'), ['']);
 
   await bob.page.close();
   await shows(ann, '#people', 'Only you. Share this page’s address.');
@@ -101,7 +111,7 @@ scene('a note is typed and dragged in two browsers, through a break', async (sta
       ),
     );
   stage.expects(/WebSocket|ERR_/);
-  await ann.says('#saved', /Saved/);
+  await ann.says('#saved', /^Up to date$/);
   await page.click('#add-note');
   await page.keyboard.type('estimate page', { delay: 30 });
   for (let count = 0; count < 4; count += 1) await page.keyboard.press('ArrowLeft');
