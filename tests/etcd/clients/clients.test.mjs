@@ -18,6 +18,9 @@ import { installClients } from './install.mjs';
 const ANSWERS = 'get one\ncreated true\ntxn true\nevent two\nrenewed 600\nleased 1\nrevoked 0\n';
 
 const run = promisify(execFile);
+
+// The project has the package only unpacked. npm would remove that when it installs the clients.
+await project.install(['--offline', need('KVORUM_PACKAGE')]);
 const clients = await installClients(project);
 
 // The certificate of all servers is self-signed, so that it is also the clients' authority.
