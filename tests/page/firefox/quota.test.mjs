@@ -6,6 +6,7 @@ import { scene } from '../../lib/scene.mjs';
 import { until } from '../../lib/until.mjs';
 
 const VALUE = 'x'.repeat(1024 * 1024);
+const FILL_TIMEOUT_MS = 180_000;
 
 /** The quota of all sites together, in KiB. One site gets a fifth of it. */
 const QUOTA = `--pref=dom.quotaManager.temporaryStorage.fixedLimit=${1024 * 1024}`;
@@ -15,14 +16,19 @@ scene('a full quota raises NOSPACE, and writes succeed again after a compaction'
   const { etcdctl } = hub;
   const tab = await (await stage.browser(hub, [QUOTA])).open('/');
   await tab.leader();
-  let refusal = '';
-  for (let n = 0; !refusal && n < 1024; n += 1) {
-    const { code, err } = await etcdctl.try(['put', `large/${n}`], VALUE);
+  // The first alarms end after seconds, because a member in a browser cannot measure its disk and
+  // has to try again. So the puts go on until the page has shown one.
+  let [stored, refusal] = [0, ''];
+  const putUntilAlarm = async () => {
+    const { code, err } = await etcdctl.try(['put', `large/${stored}`], VALUE);
+    if (code === 0) stored += 1;
     // One member's disk may fill before the others', which raises no alarm yet.
-    if (code !== 0 && !err.includes("this member's disk is full")) refusal = err;
-  }
+    else if (!err.includes("this member's disk is full")) refusal = err;
+    return refusal && tab.noticeSays(/NOSPACE/, 0);
+  };
+  await until('the page to show the alarm', putUntilAlarm, FILL_TIMEOUT_MS);
   assert.match(refusal, /etcdserver: mvcc: database space exceeded/);
-  await tab.noticeSays(/NOSPACE/);
+  console.log(`# ${stored} MiB were put`);
   assert.equal(await etcdctl.value('large/0'), VALUE);
 
   await etcdctl.run('del', '--prefix', 'large/');
