@@ -17,6 +17,15 @@ delete AbortSignal.any;
 const CALLERS = 16;
 const ROUNDS = 200;
 
+/**
+ * The calls of the long test, and the bytes by which the heap may grow over them. A call to a server's
+ * debug build takes milliseconds, so a million of those would take most of an hour.
+ */
+const MANY = {
+  local: { calls: 1_000_000, maxKept: 4_000_000 },
+  remote: { calls: 100_000, maxKept: 1_000_000 },
+};
+
 async function memory() {
   // Finalizers run between the collections.
   for (let count = 0; count < 4; count += 1) {
@@ -91,18 +100,18 @@ scene(
 );
 
 scene(
-  'the heap stays level over a million calls',
+  'the heap stays level over many calls',
   async (stage) => {
     for (const [way, etcd] of Object.entries(await clients(stage))) {
       const [get] = roundsOf(etcd);
       await repeat(10_000, get);
       const before = (await memory()).heapUsed;
-      await repeat(1_000_000, get);
+      await repeat(MANY[way].calls, get);
       const kept = (await memory()).heapUsed - before;
-      assert.ok(kept < 4_000_000, `the ${way} client keeps ${kept} bytes`);
+      assert.ok(kept < MANY[way].maxKept, `the ${way} client keeps ${kept} bytes`);
     }
   },
-  { long: true, timeout: 3_600_000 },
+  { long: true, timeout: 1_800_000 },
 );
 
 scene('a request that is far too large takes no memory of a member', async (stage) => {
