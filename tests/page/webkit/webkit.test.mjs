@@ -18,7 +18,7 @@ scene(
     await page.waitForText(LEADER, /leader/);
     await page.waitForText('body', /This browser cannot store files\./);
     await page.press('Put it');
-    await page.waitForText(STEPS, /Now crash the leader[^]*Stored in memory/);
+    await page.waitForText(STEPS, /^A majority has stored[^]*Stored in memory/);
     assert.equal(await hub.etcdctl.value('key1'), 'value1');
     await page.press('Crash the leader');
     await page.waitForText(STEPS, /leads without member/);
