@@ -21,6 +21,8 @@ scene(
     await page.waitForText(STEPS, /^A majority has stored[^]*Stored in memory/);
     assert.equal(await hub.etcdctl.value('key1'), 'value1');
     await page.press('Crash the leader');
+    await page.waitForText('.controls mark', /^Replay 1\//);
+    await page.press('Skip');
     await page.waitForText(STEPS, /leads without member/);
     await page.press('Get it');
     await page.waitForText(STEPS, /“value1”/);
