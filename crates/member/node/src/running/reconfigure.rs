@@ -69,9 +69,8 @@ impl Reconfigurer<'_> {
                 if self.rules().is_guest(member) {
                     return Ok(true);
                 }
-                // The learner needs nine tenths of the log, as in etcd.
-                if self.raft.matched(promote.id) * 10 < self.raft.last_index() * 9 {
-                    return Err(Error::LearnerNotReady);
+                if !self.check_in_sync(member.id)? {
+                    return Ok(false);
                 }
                 self.check_started(self.started_count(None) + 1, self.voter_count(None) + 1)?;
                 return self.check_quorum(VoteChange::Promote(member.id));
@@ -82,6 +81,20 @@ impl Reconfigurer<'_> {
             _ => {}
         }
         Ok(true)
+    }
+
+    /// Like [`Self::check_change`], for etcd's rule that a learner needs nine tenths of the log.
+    /// A learner that has just connected may already say that it is ready, while its
+    /// acknowledgements are still on their way. So its promotion waits for them.
+    fn check_in_sync(&self, learner: RaftId) -> Result<bool> {
+        if self.raft.matched(learner.0) * 10 >= self.raft.last_index() * 9 {
+            return Ok(true);
+        }
+        let election_ms = self.local.config.timing.election_ms;
+        match self.local.peers.up_since(learner) {
+            Some(since) if self.local.now().since(since) < election_ms => Ok(false),
+            _ => Err(Error::LearnerNotReady),
+        }
     }
 
     /// The members that have a vote or will get one, without guests.
