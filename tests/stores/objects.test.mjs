@@ -25,7 +25,8 @@ scene('a link ends at its time, although a new leader has renewed its lease', as
   await peers.order('count', '1');
   await peers.order('count', '1');
   await assert.rejects(peers.guest('late', { join: links[1] }), /has expired/);
-  assert.equal((await peers.call('cluster/member/list')).invitations, undefined);
+  // The leader removes the expired invitations one at a time.
+  await until('no invitation', async () => !(await peers.call('cluster/member/list')).invitations);
   await until('a put of the member', () => ann.put('k', ''));
 });
 
