@@ -1,24 +1,67 @@
-// The editor keeps saying that a put has failed, also when its cause has passed.
+// After an outage, the editor says what became of a put that got no answer.
 
 import assert from 'node:assert/strict';
 
 import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 
-scene(
-  'a put that found no member is still shown as failed once there is a leader',
-  async (stage) => {
-    const hub = await stage.hub();
-    const tab = await (await stage.browser(hub)).open();
-    await tab.leader();
-    for (const name of MEMBERS) await tab.press(name, 'Stop');
-    for (const name of MEMBERS) await tab.member(name, { role: 'stopped' });
-    await tab.put('k', 'lost');
-    await tab.putSays(/no member of cluster/);
+/** A member's frames are encrypted, so only their size shows which of them have this value. */
+const LARGE = 'v'.repeat(4000);
 
-    for (const name of MEMBERS) await tab.press(name, 'Restart');
-    await tab.putSays(/^Put “k”: failed while the cluster was unavailable\.$/);
-    assert.equal(await hub.etcdctl.run('get', 'k'), '');
-  },
-);
+scene('a put that found no member is shown as not done once there is a leader', async (stage) => {
+  const hub = await stage.hub();
+  const tab = await (await stage.browser(hub)).open();
+  await tab.leader();
+  for (const name of MEMBERS) await tab.press(name, 'Stop');
+  for (const name of MEMBERS) await tab.member(name, { role: 'stopped' });
+  await tab.put('k', 'lost');
+  // The hub may not have noticed yet that the last member is gone.
+  await tab.putSays(/no member of cluster|disconnected before it answered/);
+
+  for (const name of MEMBERS) await tab.press(name, 'Restart');
+  await tab.putSays(/^Put “k”: no answer arrived\. As of revision 1, it was not done so far\.$/);
+  assert.equal(await hub.etcdctl.run('get', 'k'), '');
+});
+
+/**
+ * Runs in a member's Worker. Once the member has received a value of so many `bytes`, its socket
+ * sends nothing more. `isApplied` is set when it tries to send the value to a watch.
+ */
+function dropAnswerTo(bytes) {
+  const hasValue = (data) => data?.byteLength >= bytes;
+  const { send } = WebSocket.prototype;
+  const { get } = Object.getOwnPropertyDescriptor(MessageEvent.prototype, 'data');
+  let isReceived = false;
+  Object.defineProperty(MessageEvent.prototype, 'data', {
+    get() {
+      isReceived ||= hasValue(get.call(this));
+      return get.call(this);
+    },
+  });
+  WebSocket.prototype.send = function (data) {
+    if (isReceived) self.isApplied ||= hasValue(data);
+    else send.call(this, data);
+  };
+}
+
+scene('a put whose member stopped before it answered is shown as done', async (stage) => {
+  const hub = await stage.hub();
+  const host = await (await stage.browser(hub)).open('/?member=1&members=1');
+  await host.leader({ running: 1 });
+  const visitor = await (await stage.browser(hub)).open();
+  await visitor.put('before', 'v');
+  await visitor.row('before', 'v');
+
+  const worker = await host.worker('1');
+  await worker.evaluate(dropAnswerTo, LARGE.length);
+  await visitor.put('k', LARGE);
+  await until('the put to be applied', () => worker.evaluate(() => self.isApplied));
+  await host.press('1', 'Stop');
+  await visitor.putSays(/disconnected before it answered|request timed out/);
+
+  await host.press('1', 'Restart');
+  await visitor.says('.foot .said', /^Put “k”: it was done at revision 3, although no answer/);
+  assert.ok((await hub.etcdctl.run('get', 'k')).includes(LARGE));
+});

@@ -33,7 +33,7 @@ impl Report {
             if connection.has_leader.get()
                 && let Some(Outcome::Unavailable { afterwards, .. }) = outcome.get_untracked()
             {
-                outcome.set(afterwards.map(Outcome::Failed));
+                outcome.set(afterwards.map(|outcome| *outcome));
             }
         });
         connection.on_replaced(move || report.clear_done());

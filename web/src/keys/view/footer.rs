@@ -26,8 +26,8 @@ pub(crate) fn Footer(cluster: Connection) -> impl IntoView {
         None => "none",
         Some(Outcome::Pending(_)) => "pending",
         Some(Outcome::Done(_)) => "done",
-        Some(Outcome::Unknown(_)) => "unknown",
-        Some(Outcome::Failed(_) | Outcome::Unavailable { .. }) => "refused",
+        Some(outcome) if outcome.is_unknown() => "unknown",
+        Some(_) => "refused",
     });
     let pending = Signal::derive(move || outcome.read().as_ref()?.pending().cloned());
     let done = move || outcome.read().as_ref()?.done().map(String::from);

@@ -13,6 +13,9 @@ const SHOW_WAITING_AFTER_MS: f64 = 100.0;
 /// The delay before the page also shows the reason for the wait, and its duration.
 const SHOW_REASON_AFTER_MS: f64 = 1000.0;
 
+/// The end of a message about a write whose outcome is unknown.
+const IN_DOUBT: &str = ". It may have been done anyway.";
+
 /// A request without an answer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PendingRequest {
@@ -44,12 +47,12 @@ pub enum Outcome {
     Unknown(String),
     /// The request has failed, for this reason.
     Failed(String),
-    /// The request has failed because the cluster was unavailable.
+    /// The request has ended with an error because the cluster was unavailable.
     Unavailable {
         /// The reason, which is outdated once the cluster has a leader.
         why: String,
-        /// The message from then on. A read needs none.
-        afterwards: Option<String>,
+        /// The outcome from then on. A read needs none.
+        afterwards: Option<Box<Outcome>>,
     },
 }
 
@@ -82,16 +85,26 @@ impl Outcome {
         }
     }
 
+    /// Whether the request is a write that may or may not have been done.
+    pub fn is_unknown(&self) -> bool {
+        match self {
+            Self::Unavailable { afterwards: Some(afterwards), .. } => afterwards.is_unknown(),
+            _ => matches!(self, Self::Unknown(_)),
+        }
+    }
+
     /// The outcome of a write with an error.
     pub fn of_write(description: &str, error: &Error) -> Self {
         let why = of_failed_write(description, error);
-        if is_unknown(error) {
-            return Self::Unknown(why);
-        } else if error.code() != Code::Unavailable {
-            return Self::Failed(why);
-        }
-        let afterwards = format!("{description}: failed while the cluster was unavailable.");
-        Self::Unavailable { why, afterwards: Some(afterwards) }
+        let afterwards = match error {
+            Error::Unavailable(_) => Self::Unknown(format!(
+                "{description}: no answer arrived while the cluster was unavailable{IN_DOUBT}"
+            )),
+            _ if is_unknown(error) => return Self::Unknown(why),
+            _ if error.code() != Code::Unavailable => return Self::Failed(why),
+            _ => Self::Failed(format!("{description}: failed while the cluster was unavailable.")),
+        };
+        Self::Unavailable { why, afterwards: Some(Box::new(afterwards)) }
     }
 
     /// The outcome of a read with an error.
@@ -123,13 +136,23 @@ impl PendingRequest {
 
 /// Describes why a write has failed, and whether it may have happened nevertheless.
 pub fn of_failed_write(description: &str, error: &Error) -> String {
-    let outcome = if is_unknown(error) { ". It may have been done anyway." } else { "" };
+    let outcome = if is_unknown(error) { IN_DOUBT } else { "" };
     format!("{description}: {}{outcome}", error.text())
 }
 
-/// Whether it is unknown if a write with this error has happened.
+/// Whether it is unknown if a write with this error has happened. `Unavailable` is also the error
+/// of a write whose member has disconnected before it could answer.
 pub fn is_unknown(error: &Error) -> bool {
-    matches!(error, Error::Timeout | Error::TimeoutLeaderFail | Error::TimeoutConnectionLost)
+    matches!(
+        error,
+        Error::Timeout
+            | Error::TimeoutLeaderFail
+            | Error::TimeoutConnectionLost
+            | Error::Stopped
+            | Error::Canceled
+            | Error::Unavailable(_)
+            | Error::Damaged(_)
+    )
 }
 
 /// Determines the outcome of an unanswered put from a later read. `seen` is the key before the put,
@@ -236,6 +259,22 @@ mod tests {
         let outcome = Outcome::of_write("Put k", &Error::RequestTooLarge);
         let text = "Put k: etcdserver: request is too large";
         assert_eq!(outcome, Outcome::Failed(text.into()));
+    }
+
+    #[test]
+    fn only_a_refused_write_counts_as_failed_after_an_outage() {
+        let afterwards = |error| match Outcome::of_write("Put k", &error) {
+            Outcome::Unavailable { afterwards, .. } => *afterwards.unwrap(),
+            lasting => lasting,
+        };
+        let failed = "Put k: failed while the cluster was unavailable.";
+        assert_eq!(afterwards(Error::NoLeader), Outcome::Failed(failed.into()));
+        let lost = Error::Unavailable("member 1 disconnected before it answered".into());
+        for error in [lost, Error::Stopped, Error::Canceled] {
+            assert!(Outcome::of_write("Put k", &error).is_unknown(), "{error}");
+            let outcome = afterwards(error);
+            assert!(matches!(outcome, Outcome::Unknown(text) if text.ends_with(IN_DOUBT)));
+        }
     }
 
     #[test]
