@@ -1,7 +1,8 @@
-// After an outage, the editor says what became of a put that got no answer.
+// After an outage, the editor says what became of a write that got no answer.
 
 import assert from 'node:assert/strict';
 
+import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -14,6 +15,8 @@ scene('a put that found no member is shown as not done once there is a leader', 
   const hub = await stage.hub();
   const tab = await (await stage.browser(hub)).open();
   await tab.leader();
+  await tab.put('before', 'v');
+  await tab.row('before', 'v');
   for (const name of MEMBERS) await tab.press(name, 'Stop');
   for (const name of MEMBERS) await tab.member(name, { role: 'stopped' });
   await tab.put('k', 'lost');
@@ -21,9 +24,18 @@ scene('a put that found no member is shown as not done once there is a leader', 
   await tab.putSays(/no member of cluster|disconnected before it answered/);
 
   for (const name of MEMBERS) await tab.press(name, 'Restart');
-  await tab.putSays(/^Put “k”: no answer arrived\. As of revision 1, it was not done so far\.$/);
+  await tab.putSays(/^Put “k”: .* As of revision 2, it was not done so far\.$/);
   assert.equal(await hub.etcdctl.run('get', 'k'), '');
 });
+
+/** A tab with the only member, and another browser whose requests go through the hub. */
+async function hostAndVisitor(stage) {
+  const hub = await stage.hub();
+  const host = await (await stage.browser(hub)).open('/?member=1&members=1');
+  await host.leader({ running: 1 });
+  const visitor = await (await stage.browser(hub)).open();
+  return { hub, host, visitor };
+}
 
 /**
  * Runs in a member's Worker. Once the member has received a value of so many `bytes`, its socket
@@ -47,10 +59,7 @@ function dropAnswerTo(bytes) {
 }
 
 scene('a put whose member stopped before it answered is shown as done', async (stage) => {
-  const hub = await stage.hub();
-  const host = await (await stage.browser(hub)).open('/?member=1&members=1');
-  await host.leader({ running: 1 });
-  const visitor = await (await stage.browser(hub)).open();
+  const { hub, host, visitor } = await hostAndVisitor(stage);
   await visitor.put('before', 'v');
   await visitor.row('before', 'v');
 
@@ -64,4 +73,35 @@ scene('a put whose member stopped before it answered is shown as done', async (s
   await host.press('1', 'Restart');
   await visitor.says('.foot .said', /^Put “k”: it was done at revision 3, although no answer/);
   assert.ok((await hub.etcdctl.run('get', 'k')).includes(LARGE));
+});
+
+scene('other writes during an outage are shown as not done afterwards', async (stage) => {
+  const { hub, host, visitor } = await hostAndVisitor(stage);
+  const { page } = visitor;
+  const button = (name) => page.getByRole('button', { name, exact: true });
+  async function pressDuringOutage(control, outcome) {
+    await host.press('1', 'Stop');
+    await visitor.caption(/No member is reachable/);
+    await control.click();
+    await visitor.putSays(/\S/);
+    await host.press('1', 'Restart');
+    await visitor.putSays(outcome);
+  }
+  const NOT_DONE = /As of revision 3, it was not done so far\.$/;
+  for (const key of ['one', 'two']) await hub.etcdctl.run('put', key, 'old');
+  await visitor.section('Keys');
+
+  await visitor.edit('one');
+  await pressDuringOutage(button('Delete'), NOT_DONE);
+  assert.equal(await page.locator('#undo').count(), 0);
+
+  await button('New key').click();
+  await page.locator('#key').fill('two');
+  await page.locator('#value').fill('new');
+  await pressDuringOutage(button('Put'), /^Put “two”: not done, because the key exists already/);
+
+  await filter(visitor, 'prefix', 'tw');
+  await button('Delete 1 key…').click();
+  await page.locator('.doomed .danger').waitFor();
+  await pressDuringOutage(page.locator('.doomed .danger'), NOT_DONE);
 });

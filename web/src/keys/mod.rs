@@ -30,6 +30,7 @@ pub mod rules {
     pub mod remaining;
     pub mod scope;
     pub mod tree;
+    pub mod unconfirmed;
     pub mod undo;
     pub mod yaml;
 }

@@ -15,6 +15,14 @@ use crate::reactive::effect;
 use crate::shared::rules::{command, text};
 use crate::shared::view::focus;
 
+/// What reads show about an unanswered deletion.
+enum Deletion {
+    /// The keys are gone since this revision.
+    At(i64),
+    /// Some of the keys still exist at this revision.
+    NotUpTo(i64),
+}
+
 /// The deletion of many keys. Copies share the same state.
 #[derive(Clone, Copy)]
 pub(crate) struct DeleteMany {
@@ -96,9 +104,12 @@ impl DeleteMany {
                 (answered.done(&description, &verb), answered.revision)
             }
             Err(error) if outcome::is_unknown(&error) => {
-                let unknown = Some(Outcome::of_write(&description, &error));
-                report.outcome.set(unknown.clone());
-                let Some(at) = self.resolve(&prefix, previewed).await else { return unknown };
+                let delete = report.show_unknown(connection, &description, previewed, &error);
+                let at = match self.resolve(&prefix, previewed).await {
+                    Some(Deletion::At(revision)) => revision,
+                    Some(Deletion::NotUpTo(revision)) => return Some(delete.not_done(revision)),
+                    None => return Some(delete.undecided()),
+                };
                 let gone = format!("no answer arrived, but they are gone since revision {at}");
                 (Outcome::Done(format!("{description}: {gone}.")), at)
             }
@@ -109,7 +120,7 @@ impl DeleteMany {
     }
 
     /// Finds the revision of an unanswered deletion, as soon as the keys can be read.
-    async fn resolve(self, prefix: &Bytes, previewed: i64) -> Option<i64> {
+    async fn resolve(self, prefix: &Bytes, previewed: i64) -> Option<Deletion> {
         let cluster = self.editor.connection.cluster;
         let before = cluster.get_untracked();
         loop {
@@ -118,24 +129,24 @@ impl DeleteMany {
                 _ if cluster.get_untracked() != before => return None,
                 Err(error) if error.code() == api::Code::Unavailable => {}
                 Err(error) if self.editor.connection.login.awaits_token(&error) => {}
-                found => return found.ok().flatten(),
+                found => return found.ok(),
             }
         }
     }
 
     /// The first revision at which no key of the preview is left, by a binary search.
-    async fn find_deletion(self, prefix: &Bytes, previewed: i64) -> Result<Option<i64>, Error> {
+    async fn find_deletion(self, prefix: &Bytes, previewed: i64) -> Result<Deletion, Error> {
         let survivor =
             |at| range(self.editor.connection, bulk::survivor_request(prefix, previewed, at));
         let now = survivor(0).await?;
         if !now.kvs.is_empty() {
-            return Ok(None);
+            return Ok(Deletion::NotUpTo(now.header.revision));
         }
         let (mut exist, mut gone) = (previewed, now.header.revision);
         while gone - exist > 1 {
             let middle = exist.midpoint(gone);
             *(if survivor(middle).await?.kvs.is_empty() { &mut gone } else { &mut exist }) = middle;
         }
-        Ok(Some(gone))
+        Ok(Deletion::At(gone))
     }
 }

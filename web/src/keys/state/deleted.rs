@@ -6,9 +6,10 @@ use leptos::prelude::*;
 
 use crate::keys::rules::basis::{self, Basis};
 use crate::keys::rules::kube;
+use crate::keys::rules::unconfirmed::Unconfirmed;
 use crate::keys::rules::undo;
 use crate::keys::state::editor::{Editor, quoted};
-use crate::keys::state::write::txn;
+use crate::keys::state::write::{read_after_outage, txn};
 use crate::page::rules::outcome::{self, Outcome};
 use crate::shared::rules::command;
 
@@ -47,6 +48,7 @@ impl Deleted {
         let (description, key) = (format!("Delete {}", quoted(&seen.key)), seen.key.clone());
         let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { key, ..<_>::default() })];
         let request = TxnRequest { success, ..basis::put(&seen, Bytes::new(), None) };
+        let sent_at = connection.newest_header().revision;
         report.run(
             description.clone(),
             Box::pin(async move {
@@ -67,16 +69,28 @@ impl Deleted {
                     Ok(_) => Outcome::Failed(format!(
                         "{description}: not done, because the key has changed."
                     )),
-                    Err(error) => {
-                        // An undo does no harm if the key was not deleted.
-                        if outcome::is_unknown(&error) {
-                            self.record(seen);
-                        }
-                        Outcome::of_write(&description, &error)
+                    Err(error) if outcome::is_unknown(&error) => {
+                        let delete = report.show_unknown(connection, &description, sent_at, &error);
+                        self.resolve(&delete, seen).await
                     }
+                    Err(error) => Outcome::of_write(&description, &error),
                 })
             }),
         );
+    }
+
+    /// Determines the outcome of an unanswered deletion, as soon as its key can be read. Until
+    /// then it can be undone, which does no harm if the key was not deleted.
+    async fn resolve(self, delete: &Unconfirmed, seen: KeyValue) -> Outcome {
+        self.record(seen.clone());
+        let Some((now, revision)) = read_after_outage(self.editor.connection, &seen.key).await
+        else {
+            return delete.undecided();
+        };
+        if now.version > 0 && now.create_revision == seen.create_revision {
+            self.pairs.update(|pairs| pairs.retain(|pair| *pair != seen));
+        }
+        delete.of_delete(&seen, &now, revision)
     }
 
     fn record(self, pair: KeyValue) {
@@ -101,6 +115,9 @@ impl Deleted {
                 let outcome = match txn(self.editor.connection, request).await {
                     Ok((answer, answered)) if answer.succeeded => {
                         answered.done(&description, "done")
+                    }
+                    Ok((answer, _)) if undo::are_back(std::slice::from_ref(&kv), &answer) => {
+                        Outcome::Done(format!("{description}: the key has this value already."))
                     }
                     Ok(_) => refused("the key exists"),
                     Err(Error::LeaseNotFound) => refused("its lease has ended"),

@@ -5,9 +5,11 @@
 
 use std::pin::Pin;
 
+use api::Error;
 use leptos::prelude::*;
 
 use crate::browser::time;
+use crate::keys::rules::unconfirmed::Unconfirmed;
 use crate::page::rules::outcome::{Outcome, PendingRequest};
 use crate::page::state::connection::Connection;
 use crate::reactive::effect;
@@ -74,6 +76,19 @@ impl Report {
             self.actions.update_value(|actions| *actions += 1);
             self.outcome.set(outcome);
         }
+    }
+
+    /// Shows that the outcome of the running action's write is unknown, while the action goes on to
+    /// find it out. `sent_at` is the newest revision from before the write.
+    pub(crate) fn show_unknown(
+        self,
+        cluster: Connection,
+        description: &str,
+        sent_at: i64,
+        error: &Error,
+    ) -> Unconfirmed {
+        self.outcome.set(Some(Outcome::of_write(description, error)));
+        Unconfirmed::new(description, sent_at, error, cluster.has_leader.get_untracked())
     }
 
     /// Withdraws a success, which the user might take for that of a later edit.

@@ -10,6 +10,7 @@ use leptos::prelude::*;
 use crate::browser::time;
 use crate::keys::rules::basis::{self, Basis, Expiry};
 use crate::keys::rules::draft::{self, Draft, DraftError, Field};
+use crate::keys::rules::unconfirmed::Unconfirmed;
 use crate::keys::state::editor::{Editor, POLL_MS, quoted, read};
 use crate::page::rules::outcome::{self, Answered, Outcome};
 use crate::page::state::connection::{Connection, unexpected_response};
@@ -172,15 +173,11 @@ impl Put {
         let lease = match *expiry {
             Expiry::After(ttl) => match self.grant(ttl).await {
                 Ok(lease) => Some(lease),
-                Err(error) => {
-                    let why = error.text();
-                    return Outcome::Failed(format!(
-                        "{description}: not done, for lack of a lease: {why}"
-                    ));
-                }
+                Err(error) => return Outcome::of_grant(description, &error),
             },
             expiry => (!expiry.keeps(seen)).then_some(0),
         };
+        let sent_at = self.cluster.newest_header().revision;
         let outcome = match txn(self.cluster, basis::put(seen, value.clone(), lease)).await {
             Ok((answer, answered)) => {
                 let latest = basis::after(seen, value.clone(), lease, &answer);
@@ -190,7 +187,11 @@ impl Put {
                 }
                 self.refused(latest, answered.revision)
             }
-            Err(error) if outcome::is_unknown(&error) => return self.resolve(&error, lease).await,
+            Err(error) if outcome::is_unknown(&error) => {
+                let put =
+                    self.editor.report.show_unknown(self.cluster, description, sent_at, &error);
+                return self.resolve(&put, lease).await;
+            }
             Err(error) => Outcome::of_write(description, &error),
         };
         // No key has the new lease. If revoking it fails, it expires by itself.
@@ -265,31 +266,40 @@ impl Put {
     }
 
     /// Determines the outcome of an unanswered put, as soon as its key can be read.
-    async fn resolve(&self, error: &Error, lease: Option<i64>) -> Outcome {
-        let (Write { seen, value, .. }, description) = (&self.write, &self.description);
-        let unknown = Outcome::of_write(description, error);
-        self.editor.report.outcome.set(Some(unknown.clone()));
-        loop {
-            time::sleep(POLL_MS).await;
-            match read(self.cluster, &seen.key, 0, false).await {
-                // A version with another lease is not the result of this put.
-                Ok((now, _))
-                    if now.mod_revision != seen.mod_revision
-                        && now.value == value
-                        && lease.is_some_and(|id| id != now.lease) =>
-                {
-                    return unknown;
-                }
-                Ok((now, revision)) => {
-                    let outcome = outcome::resolve_put(description, seen, value, &now, revision);
-                    if outcome.done().is_some() {
-                        self.adopt(now, revision);
-                    }
-                    return outcome;
-                }
-                Err(error) if self.cluster.login.is_refusal(&error) => return unknown,
-                Err(_) => {}
-            }
+    async fn resolve(&self, put: &Unconfirmed, lease: Option<i64>) -> Outcome {
+        let Write { seen, value, .. } = &self.write;
+        let Some((now, revision)) = read_after_outage(self.cluster, &seen.key).await else {
+            return put.undecided();
+        };
+        if put.was_in_conflict(seen, &now) {
+            return self.refused(now, revision);
+        }
+        // A version with another lease is not the result of this put.
+        if now.mod_revision != seen.mod_revision
+            && now.value == value
+            && lease.is_some_and(|id| id != now.lease)
+        {
+            return put.undecided();
+        }
+        let outcome = put.of_put(seen, value, &now, revision);
+        if outcome.done().is_some() {
+            self.adopt(now, revision);
+        }
+        outcome
+    }
+}
+
+/// Reads a key and the newest revision as soon as that is possible. Returns `None` if the user may
+/// not read the key, or if the cluster is replaced meanwhile.
+pub(crate) async fn read_after_outage(cluster: Connection, key: &Bytes) -> Option<(KeyValue, i64)> {
+    let before = cluster.cluster.get_untracked();
+    loop {
+        time::sleep(POLL_MS).await;
+        match read(cluster, key, 0, false).await {
+            _ if cluster.cluster.get_untracked() != before => return None,
+            Ok(found) => return Some(found),
+            Err(error) if cluster.login.is_refusal(&error) => return None,
+            Err(_) => {}
         }
     }
 }

@@ -1,6 +1,5 @@
 //! The outcomes of requests, as text for the page. The text always names the request.
 
-use api::kv::KeyValue;
 use api::watch::WatchResponse;
 use api::{Code, Error};
 
@@ -14,7 +13,7 @@ const SHOW_WAITING_AFTER_MS: f64 = 100.0;
 const SHOW_REASON_AFTER_MS: f64 = 1000.0;
 
 /// The end of a message about a write whose outcome is unknown.
-const IN_DOUBT: &str = ". It may have been done anyway.";
+pub const IN_DOUBT: &str = ". It may have been done anyway.";
 
 /// A request without an answer.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,7 +51,7 @@ pub enum Outcome {
         /// The reason, which is outdated once the cluster has a leader.
         why: String,
         /// The outcome from then on. A read needs none.
-        afterwards: Option<Box<Outcome>>,
+        afterwards: Option<Box<Self>>,
     },
 }
 
@@ -107,6 +106,17 @@ impl Outcome {
         Self::Unavailable { why, afterwards: Some(Box::new(afterwards)) }
     }
 
+    /// The outcome of a write that was not sent, because the grant of its lease has failed.
+    pub fn of_grant(description: &str, error: &Error) -> Self {
+        let fact = format!("{description}: not done, for lack of a lease");
+        let why = format!("{fact}: {}", error.text());
+        if error.code() != Code::Unavailable {
+            return Self::Failed(why);
+        }
+        let afterwards = Self::Failed(format!("{fact} while the cluster was unavailable."));
+        Self::Unavailable { why, afterwards: Some(Box::new(afterwards)) }
+    }
+
     /// The outcome of a read with an error.
     pub fn of_read(description: &str, error: &Error) -> Self {
         let why = format!("{description}: {}", error.text());
@@ -153,33 +163,6 @@ pub fn is_unknown(error: &Error) -> bool {
             | Error::Unavailable(_)
             | Error::Damaged(_)
     )
-}
-
-/// Determines the outcome of an unanswered put from a later read. `seen` is the key before the put,
-/// `value` the new value, and `current` the key at `revision`.
-pub fn resolve_put(
-    description: &str,
-    seen: &KeyValue,
-    value: &[u8],
-    current: &KeyValue,
-    revision: i64,
-) -> Outcome {
-    let is_changed = match current.version {
-        0 => seen.version > 0,
-        _ => current.mod_revision > seen.mod_revision,
-    };
-    let known = match is_changed {
-        true if current.version > 0 && current.value == value => {
-            let description =
-                format!("{description}: it was done at revision {}", current.mod_revision);
-            return Outcome::Done(description + ", although no answer arrived.");
-        }
-        true => "somebody else has changed the key since, and History shows whether it was done",
-        false => "it was not done so far",
-    };
-    Outcome::Unknown(format!(
-        "{description}: no answer arrived. As of revision {revision}, {known}."
-    ))
 }
 
 /// Describes what pending requests are waiting for.
@@ -274,20 +257,6 @@ mod tests {
             assert!(Outcome::of_write("Put k", &error).is_unknown(), "{error}");
             let outcome = afterwards(error);
             assert!(matches!(outcome, Outcome::Unknown(text) if text.ends_with(IN_DOUBT)));
-        }
-    }
-
-    #[test]
-    fn the_outcome_of_a_write_is_shown_once_it_can_be_read() {
-        let kv = |value: &'static str, mod_revision| {
-            let value = value.into();
-            KeyValue { key: "k".into(), value, mod_revision, version: 1, ..KeyValue::default() }
-        };
-        let resolve = |now: KeyValue| resolve_put("Put k", &kv("old", 4), b"new", &now, 9);
-        let done = "Put k: it was done at revision 7, although no answer arrived.";
-        assert_eq!(resolve(kv("new", 7)), Outcome::Done(done.into()));
-        for (now, known) in [(kv("old", 4), "not done so far"), (kv("other", 8), "somebody else")] {
-            assert!(matches!(resolve(now), Outcome::Unknown(text) if text.contains(known)));
         }
     }
 }
