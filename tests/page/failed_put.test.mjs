@@ -7,6 +7,7 @@ import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
 const MEMBERS = ['1', '2', '3'];
+const IN_DOUBT = /It may have been done anyway/;
 
 /** A member's frames are encrypted, so only their size shows which of them have this value. */
 const LARGE = 'v'.repeat(4000);
@@ -20,8 +21,8 @@ scene('a put that found no member is shown as not done once there is a leader', 
   for (const name of MEMBERS) await tab.press(name, 'Stop');
   for (const name of MEMBERS) await tab.member(name, { role: 'stopped' });
   await tab.put('k', 'lost');
-  // The hub may not have noticed yet that the last member is gone.
-  await tab.putSays(/no member of cluster|disconnected before it answered/);
+  // The reason varies, because the last member may still be stopping.
+  await tab.putSays(IN_DOUBT);
 
   for (const name of MEMBERS) await tab.press(name, 'Restart');
   await tab.putSays(/^Put “k”: .* As of revision 2, it was not done so far\.$/);
@@ -60,18 +61,25 @@ function dropAnswerTo(bytes) {
 
 scene('a put whose member stopped before it answered is shown as done', async (stage) => {
   const { hub, host, visitor } = await hostAndVisitor(stage);
+  const { page } = visitor;
   await visitor.put('before', 'v');
-  await visitor.row('before', 'v');
+  await visitor.says('[data-field=put-answer]', /saved/);
 
   const worker = await host.worker('1');
   await worker.evaluate(dropAnswerTo, LARGE.length);
+  await page.locator('#ttl').fill('600');
   await visitor.put('k', LARGE);
   await until('the put to be applied', () => worker.evaluate(() => self.isApplied));
   await host.press('1', 'Stop');
-  await visitor.putSays(/disconnected before it answered|request timed out/);
+  await visitor.putSays(IN_DOUBT);
 
+  // Neither a retry that fails hides the result, nor does the result clear a newer TTL.
+  await page.getByRole('button', { name: 'Put', exact: true }).click();
+  await visitor.putSays(/lack of a lease/);
+  await page.locator('#ttl').fill('60');
   await host.press('1', 'Restart');
   await visitor.says('.foot .said', /^Put “k”: it was done at revision 3, although no answer/);
+  assert.equal(await page.inputValue('#ttl'), '60');
   assert.ok((await hub.etcdctl.run('get', 'k')).includes(LARGE));
 });
 
@@ -79,11 +87,12 @@ scene('other writes during an outage are shown as not done afterwards', async (s
   const { hub, host, visitor } = await hostAndVisitor(stage);
   const { page } = visitor;
   const button = (name) => page.getByRole('button', { name, exact: true });
-  async function pressDuringOutage(control, outcome) {
+  async function pressDuringOutage(control, outcome, meanwhile) {
     await host.press('1', 'Stop');
     await visitor.caption(/No member is reachable/);
     await control.click();
-    await visitor.putSays(/\S/);
+    await visitor.putSays(IN_DOUBT);
+    await meanwhile?.();
     await host.press('1', 'Restart');
     await visitor.putSays(outcome);
   }
@@ -98,7 +107,12 @@ scene('other writes during an outage are shown as not done afterwards', async (s
   await button('New key').click();
   await page.locator('#key').fill('two');
   await page.locator('#value').fill('new');
-  await pressDuringOutage(button('Put'), /^Put “two”: not done, because the key exists already/);
+  await pressDuringOutage(button('Put'), /^Put “two”: not done, because the key exists/, () =>
+    page.locator('#value').fill('typed later'),
+  );
+  assert.equal(await button('Use theirs').count(), 0, 'a choice would discard the later text');
+  await page.locator('#value').fill('');
+  await page.locator('#key').fill('');
 
   await filter(visitor, 'prefix', 'tw');
   await button('Delete 1 key…').click();

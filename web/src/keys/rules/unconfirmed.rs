@@ -7,8 +7,7 @@ use crate::page::rules::outcome::{self, IN_DOUBT, Outcome};
 
 const NO_ANSWER: &str = "no answer arrived";
 const NOT_DONE: &str = "it was not done so far";
-const CHANGED: &str =
-    "somebody else has changed the key since, and History shows whether it was done";
+const CHANGED: &str = "the key has changed since, and History shows whether it was done";
 
 /// A write that has ended with an error, and may have been done nevertheless.
 pub struct Unconfirmed {

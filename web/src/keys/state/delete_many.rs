@@ -121,12 +121,12 @@ impl DeleteMany {
 
     /// Finds the revision of an unanswered deletion, as soon as the keys can be read.
     async fn resolve(self, prefix: &Bytes, previewed: i64) -> Option<Deletion> {
-        let cluster = self.editor.connection.cluster;
-        let before = cluster.get_untracked();
+        let history = || untrack(|| self.editor.connection.history());
+        let before = history();
         loop {
             time::sleep(POLL_MS).await;
             match self.find_deletion(prefix, previewed).await {
-                _ if cluster.get_untracked() != before => return None,
+                _ if history() != before => return None,
                 Err(error) if error.code() == api::Code::Unavailable => {}
                 Err(error) if self.editor.connection.login.awaits_token(&error) => {}
                 found => return found.ok(),

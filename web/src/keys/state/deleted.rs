@@ -55,14 +55,7 @@ impl Deleted {
                 Some(match txn(connection, request).await {
                     Ok((answer, answered)) if answer.succeeded => {
                         connection.command.set(command::delete(&seen.key, false));
-                        let gone = basis::absent(seen.key.clone(), answered.revision);
-                        self.editor.show_change(gone.clone());
-                        // The user's own deletion is no conflict.
-                        basis.update(|basis| {
-                            if let Some(basis) = basis.as_mut().filter(|basis| basis.seen == seen) {
-                                basis.seen = gone;
-                            }
-                        });
+                        self.show_gone(&seen, answered.revision);
                         self.record(seen);
                         answered.done(&description, "done")
                     }
@@ -79,6 +72,17 @@ impl Deleted {
         );
     }
 
+    /// Shows that the version `seen` is deleted. The user's own deletion is no conflict.
+    fn show_gone(self, seen: &KeyValue, revision: i64) {
+        let gone = basis::absent(seen.key.clone(), revision);
+        self.editor.show_change(gone.clone());
+        self.editor.basis.update(|basis| {
+            if let Some(basis) = basis.as_mut().filter(|basis| basis.seen == *seen) {
+                basis.seen = gone;
+            }
+        });
+    }
+
     /// Determines the outcome of an unanswered deletion, as soon as its key can be read. Until
     /// then it can be undone, which does no harm if the key was not deleted.
     async fn resolve(self, delete: &Unconfirmed, seen: KeyValue) -> Outcome {
@@ -87,7 +91,9 @@ impl Deleted {
         else {
             return delete.undecided();
         };
-        if now.version > 0 && now.create_revision == seen.create_revision {
+        if now.version == 0 {
+            self.show_gone(&seen, revision);
+        } else if now.create_revision == seen.create_revision {
             self.pairs.update(|pairs| pairs.retain(|pair| *pair != seen));
         }
         delete.of_delete(&seen, &now, revision)

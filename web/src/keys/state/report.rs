@@ -24,12 +24,14 @@ pub(crate) struct Report {
     pub(crate) outcome: RwSignal<Option<Outcome>>,
     /// The number of actions so far.
     actions: StoredValue<u64>,
+    /// The description of the last action, if it has sent a request.
+    last_sent: StoredValue<String>,
 }
 
 impl Report {
     pub(crate) fn new(connection: Connection) -> Self {
-        let (outcome, actions) = <_>::default();
-        let report = Self { connection, outcome, actions };
+        let (outcome, actions, last_sent) = <_>::default();
+        let report = Self { connection, outcome, actions, last_sent };
         // The reason of a failure during an outage is outdated once the cluster has a leader.
         effect(move || {
             if connection.has_leader.get()
@@ -51,14 +53,26 @@ impl Report {
         if self.is_busy() {
             return;
         }
-        self.show(Some(pending(description)));
+        self.show(Some(pending(description.clone())));
+        self.last_sent.set_value(description.clone());
         let number = self.actions.get_value();
         self.connection.spawn(async move {
             let outcome = action.await;
             if self.actions.get_value() == number {
                 self.outcome.set(outcome);
+            } else if let Some(Outcome::Done(text)) = outcome
+                && self.is_failed_retry(&description)
+            {
+                self.outcome.set(Some(Outcome::Done(text + " A later attempt has failed.")));
             }
         });
+    }
+
+    /// Whether the failure of another action with this description is shown.
+    fn is_failed_retry(self, description: &str) -> bool {
+        let has_failed = |outcome: &Outcome| outcome.failed().is_some() && !outcome.is_unknown();
+        *self.last_sent.read_value() == description
+            && self.outcome.read_untracked().as_ref().is_some_and(has_failed)
     }
 
     /// Says how far the running action is.
@@ -74,6 +88,7 @@ impl Report {
     pub(crate) fn show(self, outcome: Option<Outcome>) {
         if !self.is_busy() {
             self.actions.update_value(|actions| *actions += 1);
+            self.last_sent.set_value(String::new());
             self.outcome.set(outcome);
         }
     }

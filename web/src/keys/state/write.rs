@@ -153,7 +153,8 @@ impl Editor {
         if let Source::Fields(_) = write.source {
             self.hold();
         }
-        let put = Put { editor: self, cluster, turn: self.begin_turn(), description, write };
+        let ttl = self.ttl.get_untracked();
+        let put = Put { editor: self, cluster, turn: self.begin_turn(), ttl, description, write };
         self.report.run(put.description.clone(), Box::pin(async move { Some(put.run().await) }));
     }
 }
@@ -163,6 +164,8 @@ struct Put {
     editor: Editor,
     cluster: Connection,
     turn: u64,
+    /// The text of the TTL field when the put was sent.
+    ttl: String,
     description: String,
     write: Write,
 }
@@ -244,7 +247,9 @@ impl Put {
                 editor.set_basis(Basis { is_held: true, ..Basis::of(latest) }, revision);
             }
         }
-        editor.ttl.set(String::new());
+        if *editor.ttl.read_untracked() == self.ttl {
+            editor.ttl.set(String::new());
+        }
     }
 
     /// Handles a put that has found another version, `theirs`.
@@ -254,7 +259,13 @@ impl Put {
             self.adopt(theirs, revision);
             return Outcome::Done(format!("{description}: the key has this value already."));
         }
-        if self.is_shown() && !matches!(source, Source::Stored) {
+        let offers_choice = match source {
+            // Either choice would discard what the user has typed since.
+            Source::Fields(draft) => *draft == *self.editor.draft.read_untracked(),
+            Source::Past(_) => true,
+            Source::Stored => false,
+        };
+        if self.is_shown() && offers_choice {
             if let Source::Fields(_) = source {
                 let basis = Basis { seen: seen.clone(), latest: theirs.clone(), is_held: true };
                 self.editor.set_basis(basis, revision);
@@ -292,11 +303,11 @@ impl Put {
 /// Reads a key and the newest revision as soon as that is possible. Returns `None` if the user may
 /// not read the key, or if the cluster is replaced meanwhile.
 pub(crate) async fn read_after_outage(cluster: Connection, key: &Bytes) -> Option<(KeyValue, i64)> {
-    let before = cluster.cluster.get_untracked();
+    let before = untrack(|| cluster.history());
     loop {
         time::sleep(POLL_MS).await;
         match read(cluster, key, 0, false).await {
-            _ if cluster.cluster.get_untracked() != before => return None,
+            _ if untrack(|| cluster.history()) != before => return None,
             Ok(found) => return Some(found),
             Err(error) if cluster.login.is_refusal(&error) => return None,
             Err(_) => {}

@@ -229,12 +229,18 @@ impl Connection {
     /// revisions then mean something else.
     pub(crate) fn on_replaced(self, forget: impl Fn() + 'static) {
         Effect::new(move |before: Option<Option<(ClusterId, u32)>>| {
-            let now = self.cluster.get().zip(Some(self.rollbacks.get()));
+            let now = self.history();
             if before.flatten().is_some_and(|before| now != Some(before)) {
                 untrack(&forget);
             }
             now
         });
+    }
+
+    /// Identifies the history to which revisions refer: the cluster's id, and how often it has
+    /// gone back to an earlier revision.
+    pub(crate) fn history(self) -> Option<(ClusterId, u32)> {
+        self.cluster.get().zip(Some(self.rollbacks.get()))
     }
 
     pub(crate) fn newest_header(self) -> ResponseHeader {
