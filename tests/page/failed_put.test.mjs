@@ -96,7 +96,7 @@ scene('other writes during an outage are shown as not done afterwards', async (s
     await host.press('1', 'Restart');
     await visitor.putSays(outcome);
   }
-  const NOT_DONE = /As of revision 3, it was not done so far\.$/;
+  const NOT_DONE = /As of revision \d, it was not done so far\.$/;
   for (const key of ['one', 'two']) await hub.etcdctl.run('put', key, 'old');
   await visitor.section('Keys');
 
@@ -111,8 +111,12 @@ scene('other writes during an outage are shown as not done afterwards', async (s
     page.locator('#value').fill('typed later'),
   );
   assert.equal(await button('Use theirs').count(), 0, 'a choice would discard the later text');
-  await page.locator('#value').fill('');
-  await page.locator('#key').fill('');
+
+  await pressDuringOutage(button('Put'), /exists already/, () => page.locator('#ttl').fill('60'));
+  await button('Overwrite theirs').click();
+  await visitor.says('[data-field=put-answer]', /saved, without your later edit/);
+  assert.equal(await page.inputValue('#ttl'), '60');
+  await page.locator('#ttl').fill('');
 
   await filter(visitor, 'prefix', 'tw');
   await button('Delete 1 key…').click();

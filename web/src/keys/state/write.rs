@@ -153,8 +153,7 @@ impl Editor {
         if let Source::Fields(_) = write.source {
             self.hold();
         }
-        let ttl = self.ttl.get_untracked();
-        let put = Put { editor: self, cluster, turn: self.begin_turn(), ttl, description, write };
+        let put = Put { editor: self, cluster, turn: self.begin_turn(), description, write };
         self.report.run(put.description.clone(), Box::pin(async move { Some(put.run().await) }));
     }
 }
@@ -164,8 +163,6 @@ struct Put {
     editor: Editor,
     cluster: Connection,
     turn: u64,
-    /// The text of the TTL field when the put was sent.
-    ttl: String,
     description: String,
     write: Write,
 }
@@ -247,7 +244,9 @@ impl Put {
                 editor.set_basis(Basis { is_held: true, ..Basis::of(latest) }, revision);
             }
         }
-        if *editor.ttl.read_untracked() == self.ttl {
+        // Another TTL was typed after this put was made, and is not saved yet.
+        let typed = draft::ttl(&editor.ttl.read_untracked());
+        if typed.is_ok_and(|ttl| ttl.is_none_or(|ttl| Expiry::After(ttl) == self.write.expiry)) {
             editor.ttl.set(String::new());
         }
     }
