@@ -37,7 +37,7 @@ scene('the keyboard is enough', async (stage) => {
   await until('the put', async () => (await hub.etcdctl.value('typed')) === 'by button');
 
   // Delete, which is taken back where the focus goes to.
-  await tabTo(page, { text: 'Delete' });
+  await tabTo(page, { text: 'Delete' }, 'Shift+Tab');
   assert.ok(await focusIsSeen(page), 'the focus on Delete is seen');
   await keyboard.press('Enter');
   await until('the delete', async () => (await hub.etcdctl.value('typed')) === undefined);

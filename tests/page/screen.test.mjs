@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { need } from '../lib/env.mjs';
-import { scene } from '../lib/scene.mjs';
+import { IN_FIREFOX, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { PRACTICE, PREPARED_MS, ready } from './lib/learner.mjs';
 import { button, crashLeader, cutOff, inSight, press } from './lib/page.mjs';
@@ -34,7 +34,9 @@ scene('the first screen has a headline, a large drawing and three ways in', asyn
   }
   await inSight(tab, '.ways a, .strips', 0);
   const { width, height } = await tab.page.locator('.diagram > svg').boundingBox();
-  assert.ok(width * height > (LAPTOP.width * LAPTOP.height) / 4, `${width} × ${height}`);
+  // Firefox's scroll bar takes 12 pixels of the drawing's width. Headless Chromium has none.
+  const share = IN_FIREFOX ? 0.24 : 0.25;
+  assert.ok(width * height > LAPTOP.width * LAPTOP.height * share, `${width} × ${height}`);
   await tab.page.keyboard.press('Escape');
   await inSight(tab, '.ways a, .strips', 4);
 
