@@ -73,7 +73,7 @@ scene('a put whose member stopped before it answered is shown as done', async (s
   await host.press('1', 'Stop');
   await visitor.putSays(IN_DOUBT);
 
-  // Neither a retry that fails hides the result, nor does the result clear a newer TTL.
+  // A failed retry must not hide the result, and the result must not clear a newer TTL.
   await page.getByRole('button', { name: 'Put', exact: true }).click();
   await visitor.putSays(/lack of a lease/);
   await page.locator('#ttl').fill('60');

@@ -13,18 +13,18 @@ const CHANGED: &str = "the key has changed since, and History shows whether it w
 pub struct Unconfirmed {
     description: String,
     /// The newest revision that the page knew when it sent the write.
-    sent_at: i64,
+    known_revision: i64,
     /// The error, unless it only describes an outage, which is over once a read succeeds.
     error: Option<Error>,
 }
 
 impl Unconfirmed {
     /// `has_leader` says whether the cluster had a leader when the error arrived.
-    pub fn new(description: &str, sent_at: i64, error: &Error, has_leader: bool) -> Self {
+    pub fn new(description: &str, known_revision: i64, error: &Error, has_leader: bool) -> Self {
         let is_outage = !has_leader && matches!(error, Error::Unavailable(_));
         Self {
             description: description.into(),
-            sent_at,
+            known_revision,
             error: (!is_outage).then(|| error.clone()),
         }
     }
@@ -46,7 +46,7 @@ impl Unconfirmed {
     pub fn was_in_conflict(&self, seen: &KeyValue, current: &KeyValue) -> bool {
         current.version > 0
             && current.mod_revision != seen.mod_revision
-            && current.mod_revision <= self.sent_at
+            && current.mod_revision <= self.known_revision
     }
 
     /// The outcome of a put. `seen` is the key before the put, `value` the new value, and `current`
@@ -59,7 +59,7 @@ impl Unconfirmed {
         revision: i64,
     ) -> Outcome {
         match (seen.version, current.version) {
-            (0, 0) if revision <= self.sent_at => self.not_done(revision),
+            (0, 0) if revision <= self.known_revision => self.not_done(revision),
             (0, 0) => self.as_of(revision, "the key does not exist: not put, or deleted since"),
             (_, 0) => self.as_of(revision, CHANGED),
             _ if current.mod_revision <= seen.mod_revision => self.not_done(revision),

@@ -48,7 +48,7 @@ impl Deleted {
         let (description, key) = (format!("Delete {}", quoted(&seen.key)), seen.key.clone());
         let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { key, ..<_>::default() })];
         let request = TxnRequest { success, ..basis::put(&seen, Bytes::new(), None) };
-        let sent_at = connection.newest_header().revision;
+        let known_revision = connection.newest_header().revision;
         report.run(
             description.clone(),
             Box::pin(async move {
@@ -63,7 +63,8 @@ impl Deleted {
                         "{description}: not done, because the key has changed."
                     )),
                     Err(error) if outcome::is_unknown(&error) => {
-                        let delete = report.show_unknown(connection, &description, sent_at, &error);
+                        let delete =
+                            report.show_unknown(connection, &description, known_revision, &error);
                         self.resolve(&delete, seen).await
                     }
                     Err(error) => Outcome::of_write(&description, &error),

@@ -94,16 +94,16 @@ impl Report {
     }
 
     /// Shows that the outcome of the running action's write is unknown, while the action goes on to
-    /// find it out. `sent_at` is the newest revision from before the write.
+    /// find it out. `known_revision` is the newest revision from before the write.
     pub(crate) fn show_unknown(
         self,
         cluster: Connection,
         description: &str,
-        sent_at: i64,
+        known_revision: i64,
         error: &Error,
     ) -> Unconfirmed {
         self.outcome.set(Some(Outcome::of_write(description, error)));
-        Unconfirmed::new(description, sent_at, error, cluster.has_leader.get_untracked())
+        Unconfirmed::new(description, known_revision, error, cluster.has_leader.get_untracked())
     }
 
     /// Withdraws a success, which the user might take for that of a later edit.

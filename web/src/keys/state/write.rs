@@ -177,7 +177,7 @@ impl Put {
             },
             expiry => (!expiry.keeps(seen)).then_some(0),
         };
-        let sent_at = self.cluster.newest_header().revision;
+        let known_revision = self.cluster.newest_header().revision;
         let outcome = match txn(self.cluster, basis::put(seen, value.clone(), lease)).await {
             Ok((answer, answered)) => {
                 let latest = basis::after(seen, value.clone(), lease, &answer);
@@ -188,8 +188,12 @@ impl Put {
                 self.refused(latest, answered.revision)
             }
             Err(error) if outcome::is_unknown(&error) => {
-                let put =
-                    self.editor.report.show_unknown(self.cluster, description, sent_at, &error);
+                let put = self.editor.report.show_unknown(
+                    self.cluster,
+                    description,
+                    known_revision,
+                    &error,
+                );
                 return self.resolve(&put, lease).await;
             }
             Err(error) => Outcome::of_write(description, &error),
