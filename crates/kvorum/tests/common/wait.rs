@@ -7,6 +7,11 @@ use super::WAIT;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 
+/// Awaits `work`, which is described by `what`.
+pub(crate) async fn in_time<T>(what: &str, work: impl Future<Output = T>) -> T {
+    tokio::time::timeout(WAIT, work).await.expect(what)
+}
+
 /// Repeats an attempt until it succeeds. A timeout shows the last error.
 pub(crate) async fn until_ok<T, E: Display>(attempt: impl AsyncFnMut() -> Result<T, E>) -> T {
     until_ok_every(INTERVAL, attempt).await

@@ -15,29 +15,6 @@ use crate::common::server::{
 use crate::common::wait::{until_ok, wait_until};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn acknowledged_writes_of_one_member_survive_a_kill() {
-    let mut server = start_one().await;
-    let mut kv = server.kv();
-    for n in 0..20 {
-        kv.put(put(&format!("k{n}"), &n.to_string())).await.expect("put");
-    }
-    let first_header = kv.range(get("k0")).await.expect("range").into_inner().header;
-    server.kill();
-    server.start_and_wait().await;
-    let mut kv = server.kv();
-    for n in 0..20 {
-        let read = kv.range(get(&format!("k{n}"))).await.expect("range").into_inner();
-        assert_eq!(read.kvs[0].value, n.to_string());
-        let header = read.header;
-        assert_eq!(
-            (header.cluster_id, header.member_id),
-            (first_header.cluster_id, first_header.member_id)
-        );
-        assert_eq!(header.revision, 21);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn writes_share_syncs() {
     let server = start_one().await;
     let mut kv = server.kv();
@@ -222,23 +199,6 @@ async fn a_forming_member_reports_whom_it_waits_for() {
     servers[2].start();
     servers[0].ready().await;
     servers[0].kv().put(put("a", "1")).await.expect("put");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn members_are_listed_with_their_urls() {
-    let servers = start_three().await;
-    let mut client = ClusterClient::new(servers[1].channel());
-    let request = pb::MemberListRequest { linearizable: true };
-    let list = client.member_list(request).await.expect("list members").into_inner().members;
-    for server in &servers {
-        let member =
-            list.iter().find(|member| member.name == server.name).expect("the member is listed");
-        assert_eq!(member.peer_urls, [format!("http://127.0.0.1:{}", server.peer)]);
-        if server.name == "b" {
-            assert_eq!(member.client_urls, [format!("http://{}", server.address())]);
-        }
-    }
-    assert_eq!(list.len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]

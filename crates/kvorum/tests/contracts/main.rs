@@ -1,0 +1,41 @@
+//! A few short contracts of the real program, which `cargo test` runs.
+//!
+//! They must pass on a busy machine as on an idle one. So no timer decides anything here: the
+//! members have long timeouts, and none of them has to replace a leader. Other tests of the program
+//! belong in `program`.
+
+#[path = "../common/mod.rs"]
+mod common;
+
+mod clients;
+mod cluster;
+mod guards;
+mod killed;
+
+use std::process::Command;
+
+use common::ctl::KVORUM;
+use common::server::{Server, members};
+
+#[test]
+fn the_program_prints_its_version_and_its_commands() {
+    let printed = |flag| {
+        let output = Command::new(KVORUM).arg(flag).output().expect("run the program");
+        assert!(output.status.success(), "{flag}: {output:?}");
+        String::from_utf8(output.stdout).expect("UTF-8")
+    };
+    let (version, help) = (printed("--version"), printed("--help"));
+    assert!(version.contains(env!("CARGO_PKG_VERSION")), "{version}");
+    assert!(help.contains("server") && help.contains("ctl"), "{help}");
+}
+
+/// Configures a cluster of one member, without starting it.
+fn one_member() -> Server {
+    members(&["default"]).remove(0).with_long_timeouts()
+}
+
+async fn start_one() -> Server {
+    let mut server = one_member();
+    server.start_and_wait().await;
+    server
+}
