@@ -5,12 +5,14 @@ import { once } from 'node:events';
 
 import { need } from './env.mjs';
 import { freePorts } from './ports.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 /** Serves the bucket `bucket` until the test ends. Returns environment variables for clients. */
 export async function startBucket(stage) {
   const [port] = await freePorts(1);
   const child = spawn(need('KVORUM_BUCKET'), [port], { env: { TMPDIR: stage.dir } });
+  watchProcess('the bucket', child);
   stage.ends({ end: () => child.kill() });
   const [line] = await once(child.stdout, 'data');
   return JSON.parse(line);

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { need } from './env.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 /** Runs a server on a free port until it has one. Returns its texts and the names of its files. */
@@ -14,6 +15,7 @@ export async function certify(stage, port) {
   const flags = ['--auto-tls', '--data-dir', dir, '--listen-peer-urls', 'http://127.0.0.1:0'];
   const urls = ['--listen-client-urls', at, '--advertise-client-urls', at];
   const server = spawn(need('KVORUM_BIN'), ['server', ...flags, ...urls], { stdio: 'ignore' });
+  watchProcess('the server', server);
   const ended = once(server, 'exit');
   const files = ['cert.pem', 'key.pem'].map((name) => join(dir, 'fixtures/client', name));
   try {

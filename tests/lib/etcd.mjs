@@ -6,6 +6,7 @@ import { join } from 'node:path';
 
 import { need } from './env.mjs';
 import { freePorts } from './ports.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 /** Starts etcd with these extra flags. `protocol` is the scheme of its client URL. */
@@ -46,6 +47,7 @@ class Etcd {
 
   async start() {
     const child = spawn(need('ETCD'), this.#args, { stdio: 'ignore' });
+    watchProcess('etcd', child);
     this.#child = child;
     const { port } = new URL(this.url);
     await until('etcd to listen', async () => {

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { promisify } from 'node:util';
 
 import { need } from './env.mjs';
+import { timedOut } from './timeouts.mjs';
 
 /** More than any of etcd's own limits: only an etcdctl that hangs is ended by it. */
 const ENDED_AFTER_MS = 20_000;
@@ -51,9 +52,18 @@ export class Etcdctl {
 
   /** The same, with something on its standard input. */
   async feed(input, ...args) {
-    const { code, out, err } = await this.try([...PATIENT, ...args], input);
+    const { code, out, err } = await this.answer(args, input);
     assert.equal(code, 0, `etcdctl ${args.join(' ')}: ${err}${out}`);
     return out;
+  }
+
+  /** Like `try`, for a command that has to get an answer, which may be a refusal. */
+  async answer(args, input) {
+    const result = await this.try([...PATIENT, ...args], input);
+    if (result.code === 'SIGTERM' || /^Error: context deadline exceeded$/m.test(result.err)) {
+      throw timedOut(`waited in vain for etcdctl ${args.join(' ')}: ${result.err}`);
+    }
+    return result;
   }
 
   /** A value as its own line, or `undefined`. */

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 
 import { need } from './env.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 export class Hub {
@@ -25,6 +26,7 @@ export class Hub {
     const urls = `http://${this.host}:${this.port}`;
     const flags = ['--listen-client-urls', urls, '--data-dir', this.dir, '--site', this.site];
     const child = spawn(need('KVORUM_BIN'), ['hub', ...this.flags, ...flags]);
+    watchProcess('the hub', child);
     this.child = child;
     child.stdout.resume();
     this.log = '';

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 
 import { need } from './env.mjs';
 import { freePorts } from './ports.mjs';
+import { throwExecError, watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 const TOKEN = 'secret';
@@ -17,7 +18,7 @@ const TOKEN = 'secret';
 export async function output(program, args, input = '') {
   const running = promisify(execFile)(program, args, { maxBuffer: 2 ** 28, timeout: 180_000 });
   running.child.stdin.on('error', () => {}).end(input);
-  return (await running).stdout;
+  return (await running.catch(throwExecError)).stdout;
 }
 
 /** Starts a control plane on this etcd. It ends with the test. */
@@ -26,6 +27,7 @@ export async function startKubernetes(stage, etcd, serverFlags = []) {
   const path = (name) => join(stage.dir, name);
   const start = (name, args) => {
     const child = spawn(program(name), args, { stdio: 'ignore' });
+    watchProcess(name, child);
     const ended = once(child, 'exit');
     stage.ends({ end: () => child.kill('SIGKILL') && ended });
     return child;

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { need } from './env.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 const SCRIPT = fileURLToPath(new URL('../../worker/node/member.mjs', import.meta.url));
@@ -42,6 +43,7 @@ export class NodeMember {
     const flags = ['--dir', this.dir, '--member', this.name, '--site', this.site, ...where];
     const program = this.deno ? need('DENO') : process.execPath;
     const child = spawn(program, [...(this.deno ? DENO : NODE), SCRIPT, ...flags]);
+    watchProcess(`member ${this.name}`, child);
     this.child = child;
     this.said = [];
     this.log = '';

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import { need } from './env.mjs';
+import { throwExecError } from './timeouts.mjs';
 import { PATIENCE_MS } from './until.mjs';
 
 const run = promisify(execFile);
@@ -50,7 +51,8 @@ export class Project {
   async run(script, [program, ...flags] = [process.execPath]) {
     await this.write('script.js', script);
     const options = { cwd: this.dir, timeout: 2 * PATIENCE_MS };
-    const { stdout, stderr } = await run(program, [...flags, 'script.js'], options);
+    const running = run(program, [...flags, 'script.js'], options);
+    const { stdout, stderr } = await running.catch(throwExecError);
     assert.equal(stderr, '');
     return stdout;
   }

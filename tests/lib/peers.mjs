@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { need } from './env.mjs';
 import { freePorts } from './ports.mjs';
 import { Stores } from './stores.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 const WORKER = new URL('../../examples/peers/worker.js', import.meta.url);
@@ -171,6 +172,7 @@ export class Peers extends Operator {
     const urls = ['--listen-client-urls', url, '--advertise-client-urls', url];
     const flags = ['--name', name, '--data-dir', dir, '--join', link, '--listen-peer-urls', peer];
     const child = spawn(need('KVORUM_BIN'), ['server', ...flags, ...urls]);
+    watchProcess(`server ${name}`, child);
     const ended = once(child, 'close');
     const server = { name, url, dir, log: '', ended, kill: () => (child.kill('SIGKILL'), ended) };
     child.stderr.on('data', (text) => (server.log += text));

@@ -13,6 +13,7 @@ import { Hub } from './hub.mjs';
 import { NodeMember } from './node.mjs';
 import { servers } from './server.mjs';
 import { test } from './slow.mjs';
+import { blameCrashes, forgetCrashes, timedOut } from './timeouts.mjs';
 
 const TEST_ENDS_AFTER_MS = 300_000;
 
@@ -138,11 +139,11 @@ export function scene(name, play, { timeout = TEST_ENDS_AFTER_MS, long = false, 
 }
 
 async function playOnce(play, timeout) {
+  forgetCrashes();
   const stage = new Scene(await mkdtemp(join(tmpdir(), 'kvorum-test-')));
   let timer;
   const end = new Promise((_, fail) => {
-    const late = new Error(`waited ${timeout} ms for the scene to end`);
-    timer = setTimeout(() => fail(late), timeout);
+    timer = setTimeout(() => fail(timedOut(`waited ${timeout} ms for the scene to end`)), timeout);
   });
   try {
     // What a scene started would keep this process alive, were it not ended with the scene.
@@ -150,7 +151,8 @@ async function playOnce(play, timeout) {
     stage.noErrors();
   } catch (error) {
     await stage.report().catch(() => {});
-    throw error;
+    // Playwright's timeouts, and those of signals, know nothing of crashes.
+    throw blameCrashes(error);
   } finally {
     clearTimeout(timer);
     await stage.end();

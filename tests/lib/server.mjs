@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { need } from './env.mjs';
 import { Etcdctl } from './etcdctl.mjs';
 import { freePorts } from './ports.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 /**
@@ -47,6 +48,7 @@ export class Server {
       '--initial-cluster', this.cluster, ...this.relays.flatMap((url) => ['--relay', url]),
     ];
     const child = spawn(need('KVORUM_BIN'), ['server', ...flags, ...this.flags]);
+    watchProcess(`server ${this.name}`, child);
     this.child = child;
     child.stdout.resume();
     child.stderr.on('data', (data) => (this.log += data));

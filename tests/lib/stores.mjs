@@ -11,6 +11,7 @@ import { CLOCK, PLAYS_CLOCK } from './cloudflare.mjs';
 import { need } from './env.mjs';
 import { Project } from './package.mjs';
 import { freePorts } from './ports.mjs';
+import { watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 // Node 20 has no WebSocket without a flag.
@@ -112,6 +113,7 @@ export class Stores {
     this.#process = spawn(program, ['serve', 'config.capnp', '--verbose'], {
       cwd: this.project.dir,
     });
+    watchProcess('workerd', this.#process);
     for (const output of [this.#process.stdout, this.#process.stderr])
       output.on('data', (text) => {
         this.log += text;

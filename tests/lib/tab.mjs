@@ -4,6 +4,7 @@
 // whatever waits for one inside of it waits for ever.
 
 import { showFields, showTree } from './keys.mjs';
+import { watchPage } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 export class Tab {
@@ -13,6 +14,7 @@ export class Tab {
     /** The Workers of this page's members, the newest of each, and how many there have been. */
     this.workers = new Map();
     this.workersSeen = 0;
+    watchPage(page);
     page.on('worker', (worker) => this.sees(worker));
     page.on('pageerror', (error) => this.errors.push(`uncaught: ${error.message}`));
     page.on('console', (message) => {

@@ -1,6 +1,8 @@
 // Waiting by condition. The bounds are there so that a test that fails ends; they are wide, because
 // the machine may be slow, and no test proves its point by them.
 
+import { timedOut } from './timeouts.mjs';
+
 /** How long a condition may take unless the test says otherwise. */
 export const PATIENCE_MS = 30_000;
 
@@ -10,7 +12,7 @@ export const sleep = (ms) => new Promise((resume) => setTimeout(resume, ms));
 
 /**
  * Looks again and again until `look` answers something true, and answers that. Whatever `look`
- * throws counts as "not yet".
+ * throws counts as "not yet". After `within` it throws the error of `timedOut`.
  */
 export async function until(what, look, within = PATIENCE_MS) {
   const end = performance.now() + within;
@@ -25,5 +27,5 @@ export async function until(what, look, within = PATIENCE_MS) {
     await sleep(LOOK_EVERY_MS);
   } while (performance.now() < end);
   const seen = last instanceof Error ? last.message : JSON.stringify(last);
-  throw new Error(`waited ${within} ms for ${what}; last seen: ${seen}`);
+  throw timedOut(`waited ${within} ms for ${what}; last seen: ${seen}`);
 }

@@ -9,6 +9,7 @@ import { CLOCK, PLAYS_CLOCK } from './cloudflare.mjs';
 import { need } from './env.mjs';
 import { copyFlat } from './flat.mjs';
 import { freePorts } from './ports.mjs';
+import { watchProcess, withText } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 export const MEMBERS = ['1', '2', '3'];
@@ -103,6 +104,7 @@ export class Workerd {
       `--directory-path=objects=${this.objects}`,
       ...this.beside ? [`--socket-addr=beside=${new URL(this.beside).host}`] : []];
     this.#process = spawn(need('WORKERD'), args, { env: { ...process.env, ...this.#env } });
+    watchProcess('workerd', this.#process);
     this.#ended = new Promise((resolve) => this.#process.on('exit', resolve));
     for (const stream of [this.#process.stdout, this.#process.stderr]) {
       stream.on('data', (text) => { this.#log += text; });
@@ -142,7 +144,7 @@ export class Workerd {
       return await until(`member ${member} to serve`, () => (
         this.ask('/v3/kv/range', { key: btoa(key) }, member)));
     } catch (error) {
-      throw new Error(`${error.message}\n${this.#log.slice(-2000)}`);
+      throw withText(error, this.#log.slice(-2000));
     }
   }
 

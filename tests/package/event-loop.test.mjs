@@ -9,6 +9,8 @@ import {
   MIN_STREAK,
   yieldingMicrotasks,
 } from '../../worker/package/host/microtasks.js';
+import { timedOut } from '../lib/timeouts.mjs';
+import { PATIENCE_MS } from '../lib/until.mjs';
 import { kvorum, project } from './installed.mjs';
 
 // More than one streak, because the first call may be answered by an event that was queued earlier.
@@ -62,9 +64,9 @@ test('a key expires while a loop reads it', async (t) => {
   t.after(() => etcd.close());
   await etcd.put('key', 'value', { ttl: 2 });
   // No timer could end the loop of a test that fails.
-  const giveUpAt = Date.now() + 30_000;
+  const giveUpAt = Date.now() + PATIENCE_MS;
   while ((await etcd.get('key')).kvs.length > 0)
-    assert.ok(Date.now() < giveUpAt, 'the key has stayed');
+    if (Date.now() > giveUpAt) throw timedOut('the key has stayed');
 });
 
 test('slow microtasks give way to an event sooner than fast ones', async () => {

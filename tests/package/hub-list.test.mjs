@@ -7,6 +7,7 @@ import { join } from 'node:path';
 
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 import { kvorum } from './installed.mjs';
 
@@ -20,6 +21,7 @@ scene('a page that is too large for a link is read in smaller pages', async (sta
   for (const name of ['1', '2']) {
     const args = ['--relay', relay, '--member', name, '--data-dir', join(stage.dir, name)];
     const member = spawn(join(project.dir, 'node_modules/.bin/kvorum'), args, { stdio: 'ignore' });
+    watchProcess('npx kvorum', member);
     const exited = once(member, 'exit');
     stage.ends({ end: () => member.kill('SIGKILL') && exited });
   }

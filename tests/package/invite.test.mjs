@@ -12,6 +12,7 @@ import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 
 // A cluster takes nobody in before its members have been connected for five seconds.
@@ -31,6 +32,7 @@ scene('servers and members in Node join by the links of etcdctl and of the packa
     '--data-dir', join(stage.dir, 'srv'), '--listen-client-urls', url,
     '--advertise-client-urls', url]);
   stage.ends({ end: () => { server.kill('SIGKILL'); return once(server, 'exit'); } });
+  watchProcess('the server', server);
   await tab.member('srv', { role: 'follower' }, HEALTHY_MS);
   const etcd = new Client(new Gateway(hub.url));
   const [member] = stage.nodes(hub, ['node'], { join: await etcd.invite() });

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 
 const PROGRAM = 'node_modules/.bin/kvorum';
 const TXN = '/etcdserverpb.KV/Txn';
@@ -68,6 +69,7 @@ scene('no request ends npx kvorum', async (stage) => {
     '--listen-client-urls',
     'http://127.0.0.1:0',
   ]);
+  watchProcess('npx kvorum', child);
   const ended = once(child, 'close');
   const server = { name: 'npx kvorum', log: '', kill: () => child.kill('SIGKILL') && ended };
   stage.members.push(server);

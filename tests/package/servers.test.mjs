@@ -10,6 +10,7 @@ import { Etcdctl } from '../lib/etcdctl.mjs';
 import { Project } from '../lib/package.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 import { FIRST_LINES, SEEN } from './lines.mjs';
 
@@ -52,6 +53,7 @@ one,still one,two null
 /** A process that ends with the test. */
 function start(stage, program, args, options) {
   const child = spawn(program, args, { ...options, stdio: ['ignore', 'pipe', 'inherit'] });
+  watchProcess(program, child);
   stage.ends({
     async end() {
       if (child.exitCode !== null || child.signalCode !== null) return;

@@ -14,6 +14,7 @@ import { Etcdctl, ctl } from '../lib/etcdctl.mjs';
 import { startLink } from '../lib/link.mjs';
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 import { USERS, startEtcd } from '../lib/etcd.mjs';
 
@@ -24,6 +25,7 @@ async function serve(stage, { dir }, flags, env) {
     cwd: dir,
     env: { ...process.env, ...env },
   });
+  watchProcess('npx kvorum', child);
   const ended = once(child, 'close');
   const server = { name: flags.join(' '), log: '', kill: () => child.kill('SIGKILL') && ended };
   stage.members.push(server);

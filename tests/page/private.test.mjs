@@ -11,6 +11,7 @@ import { need } from '../lib/env.mjs';
 import { Etcdctl } from '../lib/etcdctl.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 
 const HEALTHY_MS = 20_000;
@@ -69,6 +70,7 @@ scene('members of a private cluster share it through a hub that reads, changes a
 
 function run(stage, flags) {
   const server = spawn(need('KVORUM_BIN'), ['server', ...flags], { stdio: 'ignore' });
+  watchProcess('the server', server);
   const ended = once(server, 'exit');
   stage.ends({ end: () => { server.kill('SIGKILL'); return ended; } });
   return server;

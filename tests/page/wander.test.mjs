@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 
 import { scene } from '../lib/scene.mjs';
 import { seeds } from '../lib/seeds.mjs';
+import { withText } from '../lib/timeouts.mjs';
 import { sleep, until } from '../lib/until.mjs';
 import { Learner, PREPARED_MS, SCENE_MS } from './lib/learner.mjs';
 import { shoot } from './lib/page.mjs';
@@ -103,7 +104,7 @@ async function play(stage, name, text, seed) {
       await until(`the end of "${current.title}"`, hasEnded, PREPARED_MS);
     }
   } catch (error) {
-    throw new Error(`${error.message}\nafter: ${story.join('; ')}`, { cause: error });
+    throw withText(error, `after: ${story.join('; ')}`);
   }
   await learner.tab.says('.lessons .over', /Lesson complete/);
 }

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { need } from '../lib/env.mjs';
 import { ctl as kvorumCtl } from '../lib/etcdctl.mjs';
 import { scene } from '../lib/scene.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 import { Workerd } from '../lib/workerd.mjs';
 
@@ -26,6 +27,7 @@ scene('kvorum ctl manages a cluster on Cloudflare like any other', async (stage)
   await assert.rejects(withoutToken, /invalid auth token/);
 
   const watch = spawn(need('KVORUM_BIN'), [...flags, 'watch', 'a', '--rev', '1']);
+  watchProcess('the watch', watch);
   stage.ends({ end: () => watch.kill() });
   let output = '';
   watch.stdout.on('data', (data) => (output += data));

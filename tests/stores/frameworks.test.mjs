@@ -15,6 +15,7 @@ import { Project } from '../lib/package.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
+import { watchProcess } from '../lib/timeouts.mjs';
 import { until } from '../lib/until.mjs';
 
 const MAIN = `
@@ -202,6 +203,7 @@ scene('workerd alone keeps stores in a directory', async (stage) => {
   for (const visits of [1, 2]) {
     const args = ['serve', 'config.capnp', `--socket-addr=http=${address}`];
     const workerd = spawn(need('WORKERD'), args, { cwd: project.dir, stdio: 'inherit' });
+    watchProcess('workerd', workerd);
     stage.ends({ end: () => workerd.kill('SIGKILL') });
     assert.equal(
       await until('workerd', async () => (await fetch(`http://${address}`)).json()),

@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { need } from '../../lib/env.mjs';
 import { NodeMember } from '../../lib/node.mjs';
 import { freePorts } from '../../lib/ports.mjs';
+import { watchProcess, withText } from '../../lib/timeouts.mjs';
 import { PATIENCE_MS, until } from '../../lib/until.mjs';
 import { project, start as startCluster } from '../../package/installed.mjs';
 import { installClients } from './install.mjs';
@@ -53,6 +54,7 @@ const secured = (url) => url.replace('http://127.0.0.1', 'https://localhost');
 /** Runs a program until the end of a test, and waits until it takes a put at `url`. */
 async function start(t, [program, ...args], url) {
   const child = spawn(program, args, { cwd: project.dir, stdio: ['ignore', 'ignore', 'pipe'] });
+  watchProcess(program, child);
   const ended = once(child, 'close');
   t.after(() => child.kill('SIGKILL') && ended);
   let log = '';
@@ -61,7 +63,9 @@ async function start(t, [program, ...args], url) {
   });
   const tls = url.startsWith('https:') ? ['--cacert', cert] : [];
   const put = () => run(need('ETCDCTL'), ['--endpoints', url, ...tls, 'put', 'ready', 'yes']);
-  await until(`${program} to serve`, put).catch(({ message }) => assert.fail(`${message}\n${log}`));
+  await until(`${program} to serve`, put).catch((error) => {
+    throw withText(error, log);
+  });
 }
 
 /** The URLs of each way to reach a program that listens at all of them, and its flags for that. */

@@ -12,6 +12,7 @@ import { need } from '../../lib/env.mjs';
 import { ctl } from '../../lib/etcdctl.mjs';
 import { freePorts } from '../../lib/ports.mjs';
 import { scene } from '../../lib/scene.mjs';
+import { watchProcess, withText } from '../../lib/timeouts.mjs';
 import { until } from '../../lib/until.mjs';
 import { startEtcd } from '../../lib/etcd.mjs';
 
@@ -50,11 +51,12 @@ class ApiServer {
 
   async run() {
     this.#process = spawn(need('KUBE_APISERVER'), this.#args);
+    watchProcess('the API server', this.#process);
     this.#process.stderr.on('data', (data) => (this.#log = (this.#log + data).slice(-20_000)));
     const isReady = async () => (await this.ask('GET', '/readyz')).status === 200;
     await until('the API server to be ready', () => isReady().catch(() => false), 2 * MINUTE)
       .catch((error) => {
-        throw new Error(`${error.message}\n${this.#log}`);
+        throw withText(error, this.#log);
       });
   }
 
