@@ -18,12 +18,12 @@ export async function checkCounters(connect) {
   );
   const { value, modRevision, lease } = await pairOf(etcd, 'hits');
   assert.deepEqual([value, modRevision], ['60', before + 60]);
-  assert.equal(await etcd.increment('hits', { by: -61, ttl: 5 }), -1);
+  assert.equal(await etcd.increment('hits', { by: -61, ttl: 300 }), -1);
   assert.equal((await pairOf(etcd, 'hits')).lease, lease);
   assert.deepEqual((await etcd.call('lease/leases')).leases, [{ ID: lease }]);
 
   assert.equal(await etcd.namespace('app/').increment('n', { by: 7 }), 7);
-  assert.equal(await etcd.increment('app/n', { ttl: 5 }), 8);
+  assert.equal(await etcd.increment('app/n', { ttl: 300 }), 8);
   assert.equal((await pairOf(etcd, 'app/n')).lease, undefined);
 
   const max = Number.MAX_SAFE_INTEGER;

@@ -120,7 +120,7 @@ test('writes by gRPC and JSON lose their answers, and are applied once', async (
     await etcd.loseAnswer('key');
     await etcdctl.feed('value("key") = "no"\n\nput key no\n\nget key\n\n', 'txn');
     const { revision } = await etcd.client.get('key');
-    assert.match((await etcdctl.try(args, input)).err, /Error: etcdserver: request timed out/);
+    assert.match((await etcdctl.answer(args, input)).err, /Error: etcdserver: request timed out/);
     assert.equal((await etcd.client.get('key')).revision, revision + 1);
   }
   await etcd.loseAnswer('key');
@@ -136,7 +136,7 @@ test('etcdctl sees NOSPACE, and logs in after the tokens have ended', async (t) 
   const [url] = etcd.endpoints;
   const etcdctl = new Etcdctl(url);
   await etcd.noSpace();
-  assert.match((await etcdctl.try(['put', 'key', 'no'])).err, /database space exceeded/);
+  assert.match((await etcdctl.answer(['put', 'key', 'no'])).err, /database space exceeded/);
   assert.match(await etcdctl.run('alarm', 'list'), /memberID:[1-9]\d* alarm:NOSPACE/);
   await etcd.recover();
 

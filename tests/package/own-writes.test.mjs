@@ -186,9 +186,11 @@ test('live() reports a read without an answer, and reads again', async (t) => {
     pathToFileURL(join(project.dir, 'node_modules/kvorum/joined/client/time.js'))
   );
   const timers = { now: () => performance.now(), setTimeout, clearTimeout, setImmediate };
-  useTimers({ ...timers, setTimeout: (then, ms) => setTimeout(then, ms === 30_000 ? 50 : ms) });
-  t.after(() => useTimers(timers));
   const errors = [];
+  // Only the stalled read gives up early: the next one may take its time.
+  const shortened = (ms) => (ms === 30_000 && errors.length === 0 ? 50 : ms);
+  useTimers({ ...timers, setTimeout: (then, ms) => setTimeout(then, shortened(ms)) });
+  t.after(() => useTimers(timers));
   const stall = ({ signal }) =>
     new Promise((_, reject) => (signal.onabort = () => reject(signal.reason)));
   const etcd = kvorum.connect(cluster.endpoints[0], {

@@ -51,7 +51,7 @@ scene('a cluster is exported at one revision and imported as a new one', async (
   await deed(page, 'compact').getByRole('button', { name: 'Compact' }).click();
   await deed(page, 'compact').getByRole('button', { name: 'Drop the history for good?' }).click();
   await page.says('[data-deed=compact] [role=status]', /^Compacted at revision \d+: /);
-  const { err } = await hub.etcdctl.try(['get', 'k', '--rev=2']);
+  const { err } = await hub.etcdctl.answer(['get', 'k', '--rev=2']);
   assert.match(err, /required revision has been compacted/);
   assert.equal(await hub.etcdctl.value('k'), '\u{1}\u{fffd}ü');
 

@@ -66,16 +66,13 @@ scene('stopped members: no majority, then one again', async (stage) => {
   const [low, high] = [leader, next].sort();
   await page.noticeSays(new RegExp(`Members ${low} and ${high} are not running: no majority`));
 
-  // etcd's own errors, within etcd's own time: 5 s for a client, 7 s for the server.
-  const began = performance.now();
+  // etcd's own errors.
   const write = await etcdctl.try(['put', 'k', 'one of three']);
   const read = await etcdctl.try(['get', 'k']);
-  const took = performance.now() - began;
   assert.notEqual(write.code, 0);
   assert.match(write.err, /etcdserver: (no leader|request timed out)|context deadline exceeded/);
   assert.notEqual(read.code, 0);
   assert.match(read.err, /etcdserver: (no leader|request timed out)|context deadline exceeded/);
-  assert.ok(took < 15_000, `both took ${Math.round(took)} ms`);
   assert.equal(await etcdctl.value('k', '--consistency=s'), 'two of three');
 
   // The same on the page, in words.

@@ -46,14 +46,12 @@ scene('a page whose hub is gone goes on serving', async (stage) => {
 
 scene('with no member connected a call fails at once and says what to open', async (stage) => {
   const hub = await stage.hub();
-  const began = performance.now();
-  const { code, err } = await hub.etcdctl.try(['get', 'k']);
-  const took = performance.now() - began;
+  const { code, err } = await hub.etcdctl.answer(['get', 'k']);
   assert.notEqual(code, 0);
   assert.match(err, /no member of cluster .*default.* is connected: open http:\/\/127\.0\.0\.1:\d+\//);
   assert.ok(err.includes(`${hub.url}/`), `the address of the page in: ${err}`);
-  // Less than etcdctl's own limit of 5 s: it was an answer.
-  assert.ok(took < 4500, `it took ${Math.round(took)} ms`);
+  // It was an answer: etcdctl has not tried again until its own limit.
+  assert.doesNotMatch(err, /deadline exceeded/);
 });
 
 scene('another name of loopback leads to the one address with the data', async (stage) => {

@@ -95,7 +95,7 @@ scene('a page reads the past, and says in words what is wrong', async (stage) =>
   await page.says('[data-field=put-answer]', answered);
   await page.says('[data-field=answered]', /^Answered by member [123] in [\d.]+ m?s\.$/);
 
-  const refused = await etcdctl.try(['get', 'k', '--rev=1000000']);
+  const refused = await etcdctl.answer(['get', 'k', '--rev=1000000']);
   assert.notEqual(refused.code, 0);
   assert.match(refused.err, /etcdserver: mvcc: required revision is a future revision/);
 });
@@ -106,9 +106,10 @@ scene('etcdctl sees the members', async (stage) => {
   const leader = await page.leader();
   const list = JSON.parse(await hub.etcdctl.run('member', 'list', '-w', 'json'));
   assert.deepEqual(list.members.map((member) => member.name).sort(), ['1', '2', '3']);
-  const [status] = JSON.parse(await hub.etcdctl.run('endpoint', 'status', '-w', 'json'));
-  const { term } = await page.card(leader);
-  assert.equal(String(status.Status.raftTerm), term);
+  await until('etcdctl and the page to name the same term', async () => {
+    const [status] = JSON.parse(await hub.etcdctl.run('endpoint', 'status', '-w', 'json'));
+    return String(status.Status.raftTerm) === (await page.card(leader)).term;
+  });
   for (const name of ['1', '2', '3']) {
     const others = ['1', '2', '3'].filter((other) => other !== name);
     await until(`the links of ${name} to be up`, async () => {

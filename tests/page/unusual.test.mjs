@@ -142,7 +142,7 @@ scene('a page that is older than the hub asks to be loaded anew', async (stage) 
   const next = (text) => text.replaceAll(build, '0123456789abcdef');
   await serve(hub, await stage.site({ 'build.json': next, 'index.html': next }));
   await page.noticeSays(/older build.*reload/is);
-  const { err } = await hub.etcdctl.try(['get', 'k']);
+  const { err } = await hub.etcdctl.answer(['get', 'k']);
   assert.match(err, /no member of cluster/, 'members of an older build are not let in');
   await page.page.getByRole('button', { name: 'Reload' }).click();
   await page.leader();

@@ -152,10 +152,11 @@ scene('an object that has lost its alarm sets another when it starts', async (st
   await workerd.serves('1');
   const alarm = async (deed) => (
     (await workerd.post('/v3/kv/range', {}, { 'Test-Alarm': deed })).json());
-  assert.ok(await alarm('look') > Date.now());
+  const isAhead = async () => await alarm('look') > Date.now();
+  await until('an alarm', isAhead);
   assert.equal(await alarm('lose'), null);
   await workerd.abort('1');
-  assert.ok(await until('an alarm', () => alarm('look')) > Date.now());
+  await until('another alarm', isAhead);
 });
 
 scene('a full database refuses writes, and says so', async (stage) => {

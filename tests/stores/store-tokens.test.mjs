@@ -9,6 +9,7 @@ import { join } from 'node:path';
 
 import { Network } from '../lib/network.mjs';
 import { scene } from '../lib/scene.mjs';
+import { startForSessions } from '../lib/sessions.mjs';
 import { until } from '../lib/until.mjs';
 import { SECRET, Stores, WebSocket } from '../lib/stores.mjs';
 
@@ -206,20 +207,22 @@ scene('a token reaches nothing beyond its store, prefix and access', async (stag
 });
 
 scene('sockets do not outlive their token', async (stage) => {
-  const stores = await Stores.start(stage);
+  const stores = await startForSessions(stage);
   const owner = stores.client('s');
   const holder = await owner.call('lock/lock', {
     name: btoa('a/l'),
     lease: await stores.act('grant', 's', 600),
   });
-  const headers = { Cookie: `kvorum-page=${await stores.token('s', 'admin', { ttl: 4 })}` };
-  const token = await stores.token('s', 'write', { prefix: 'a/', ttl: 4 });
+  const headers = { Cookie: `kvorum-page=${await stores.token('s', 'admin', { ttl: 120 })}` };
+  const token = await stores.token('s', 'write', { prefix: 'a/', ttl: 120 });
   const page = new WebSocket(`${stores.url.replace('http', 'ws')}/page/s/relay`, { headers });
   stage.ends({ end: () => page.terminate() });
   const pageClosed = once(page, 'close');
+  // The lease that a waiter gets by default would end before the token.
+  const { ID: lease } = await (await stores.post(token, 'lease/grant', { TTL: 600 })).json();
   const [watcher, waiter, renewer] = await Promise.all([
     stores.socket(token, 'watch', { create_request: { key: inside } }),
-    stores.socket(token, 'lock/lock', { name: btoa('a/l') }),
+    stores.socket(token, 'lock/lock', { name: btoa('a/l'), lease }),
     stores.socket(token, 'lease/keepalive'),
   ]);
   const queue = async () => (await owner.get('a/l/', { prefix: true })).count;
@@ -227,10 +230,8 @@ scene('sockets do not outlive their token', async (stage) => {
     'the watch and the waiter',
     async () => watcher.heard[0]?.result.created && (await queue()) === 2,
   );
-  await until(
-    'the end of the token',
-    async () => (await stores.post(token, 'kv/range', { key: inside })).status === 401,
-  );
+  await stores.act('jump', ['s'], 121_000);
+  assert.equal((await stores.post(token, 'kv/range', { key: inside })).status, 401);
   await owner.put('a/k', 'later');
   await owner.call('lock/unlock', holder);
   renewer.send('{}');
