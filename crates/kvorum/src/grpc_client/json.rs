@@ -14,7 +14,7 @@ use gateway::{Call, Values};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Request, Response, StatusCode};
 use serde::Deserialize;
-use serde_json::value::RawValue;
+use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -48,9 +48,8 @@ struct ErrorBody {
 
 /// A line of a streaming call's answer.
 #[derive(Deserialize)]
-struct Line<'a> {
-    #[serde(borrow)]
-    result: Option<&'a RawValue>,
+struct Line {
+    result: Option<Value>,
     error: Option<ErrorBody>,
 }
 
@@ -196,7 +195,30 @@ fn decode_message<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, St
 fn decode_line<M: Method>(call: &Call, json: &[u8]) -> Result<M::Response, Status> {
     match serde_json::from_slice(json) {
         Ok(Line { error: Some(error), .. }) => Err(error.into()),
-        Ok(Line { result: Some(result), .. }) => decode_message::<M>(call, result.get().as_bytes()),
+        Ok(Line { result: Some(result), .. }) => {
+            decode_message::<M>(call, result.to_string().as_bytes())
+        }
         _ => decode_message::<M>(call, json),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ctl::methods::Watch;
+    use tonic::Code;
+
+    use super::decode_line;
+
+    #[test]
+    fn a_line_of_a_stream_has_a_result_or_an_error() {
+        let call = gateway::call("/v3/watch").expect("the gateway has watches");
+        let decode = |line: &str| decode_line::<Watch>(call, line.as_bytes());
+        let result = r#"{"header":{"cluster_id":18446744073709551615},"watch_id":"7"}"#;
+        for line in [result, &format!(r#"{{"result":{result}}}"#)] {
+            let response = decode(line).expect("a response");
+            assert_eq!((response.header.cluster_id, response.watch_id), (u64::MAX, 7));
+        }
+        let error = decode(r#"{"error":{"code":14,"message":"no leader"}}"#).expect_err("an error");
+        assert_eq!((error.code(), error.message()), (Code::Unavailable, "no leader"));
     }
 }

@@ -353,3 +353,18 @@ fn an_encoded_object_reads_the_same_or_is_refused() {
         assert!(text.ends_with(error), "{text}");
     }
 }
+
+/// Features of serde_json give these keys a meaning, and any crate of a build can enable them. With
+/// `raw_value`, nested values escape the limit on depth, and overflow the stack.
+#[test]
+fn the_private_keys_of_serde_json_are_ordinary_keys() {
+    for key in ["$serde_json::private::RawValue", "$serde_json::private::Number"] {
+        for spec in [json!({key: "[1]"}), json!({key: "1"}), json!({key: 1, "b": 2})] {
+            let widget = json!({"apiVersion": "a/v1", "kind": "W", "metadata": {}, "spec": spec});
+            for text in [widget.to_string(), widget.to_string().replace('$', r"\u0024")] {
+                let read = Object::read(text.as_bytes(), 0).map(|object| object.json);
+                assert_eq!(read, Ok(widget.clone()), "{text}");
+            }
+        }
+    }
+}
