@@ -23,6 +23,7 @@ mod ctl_sessions;
 mod directories;
 mod disk;
 mod drop_in;
+mod empty_frames;
 mod etcd_cluster;
 mod etcd_tools;
 mod etcdctl;
