@@ -35,6 +35,8 @@ mod flags;
 #[path = "../../dev/sim/tests/fuzz/harness.rs"]
 mod fuzz_harness;
 mod grpc_client;
+#[cfg(test)]
+mod javascript;
 mod library;
 mod log;
 mod long_work;

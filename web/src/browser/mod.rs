@@ -6,6 +6,7 @@
 pub(crate) mod build;
 pub(crate) mod channel;
 pub(crate) mod clipboard;
+mod constants;
 pub(crate) mod drop_signal;
 pub(crate) mod files;
 pub(crate) mod js;

@@ -9,24 +9,10 @@ use leptos::prelude::{IntervalHandle, set_interval_with_handle, set_timeout};
 use wasm_bindgen::prelude::*;
 use web_sys::{BinaryType, CloseEvent, Event, MessageEvent, WebSocket};
 
-// The members' sockets have these limits too: see worker/package/host/socket-state.js.
+use super::constants::{
+    ATTEMPT_MAX_MS, ATTEMPT_MIN_MS, CHECK_MS, KEEPALIVE_MS, LARGE_BYTES, SILENT_CHECKS, UNREAD_MS,
+};
 
-/// The number of checks without a message after which the socket counts as closed: Safari may lose
-/// a socket without an event. Counting checks instead of time avoids a false timeout after the page
-/// was suspended.
-const SILENT_CHECKS: u32 = 10;
-/// The interval of the checks, and the time for an answer after the network may have changed.
-const CHECK_MS: u32 = 1000;
-/// The interval of a relay's keepalives, which are text messages.
-const KEEPALIVE_MS: u32 = 2000;
-/// The time for reading the messages that have arrived while the page was suspended.
-const UNREAD_MS: u32 = 500;
-/// The time for a first attempt to connect. It doubles with each failure, …
-const ATTEMPT_MIN_MS: u32 = 5000;
-/// … up to this.
-const ATTEMPT_MAX_MS: u32 = 12_000;
-/// A script sees no part of a message. So after one of this size, the line may be busy.
-const LARGE_BYTES: u32 = 16 * 1024;
 /// WebSocket's code for a connection that was lost.
 const ABNORMAL_CLOSURE: u16 = 1006;
 

@@ -14,12 +14,10 @@ use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{FileSystemDirectoryHandle, FileSystemRemoveOptions};
 
+use super::constants::{MEMBERS_DIR, RESTORES_DIR};
 use super::{js, locks, script, visit};
 use crate::page::rules::plan::{Directories, Directory};
 
-const TOP: &str = "kvorum";
-/// The directory that exists while a restore is under way: see `restore.js`.
-const RESTORES: &str = "kvorum-restore";
 const MARKER_PREFIX: &str = "cluster-";
 /// How long [`shared_by_tabs`] waits for its lock, which other tabs hold only briefly.
 const LOCK_WAIT_MS: u32 = 2000;
@@ -31,10 +29,12 @@ pub(crate) async fn list(cluster: &str) -> Result<Directories, String> {
 }
 
 async fn list_in(cluster: &str) -> Result<Directories, JsValue> {
-    if child(&root().await?, RESTORES).await?.is_some() {
+    if child(&root().await?, RESTORES_DIR).await?.is_some() {
         script::call(script::RESTORE, "recover", cluster.into()).await?;
     }
-    let Some(top) = child(&root().await?, TOP).await? else { return Ok(Directories::new()) };
+    let Some(top) = child(&root().await?, MEMBERS_DIR).await? else {
+        return Ok(Directories::new());
+    };
     let Some(members) = child(&top, cluster).await? else { return Ok(Directories::new()) };
     let mut directories = Directories::new();
     for member in names(&members).await? {
@@ -54,7 +54,7 @@ fn marker_cluster(entry: &str) -> Option<ClusterId> {
 /// Removes all directories under a cluster's name. Fails while a Worker still has one open.
 pub(crate) async fn remove(cluster: &str) -> Result<(), String> {
     let remove = async || -> Result<(), JsValue> {
-        let Some(top) = child(&root().await?, TOP).await? else { return Ok(()) };
+        let Some(top) = child(&root().await?, MEMBERS_DIR).await? else { return Ok(()) };
         remove_entry(&top, cluster).await
     };
     remove().await.map_err(|e| js::error_text(&e))
@@ -72,7 +72,7 @@ async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<
 /// Removes a member's directory. Fails while a Worker still has it open.
 pub(crate) async fn remove_member(cluster: &str, member: &str) -> Result<(), String> {
     let remove = async || -> Result<(), JsValue> {
-        let Some(top) = child(&root().await?, TOP).await? else { return Ok(()) };
+        let Some(top) = child(&root().await?, MEMBERS_DIR).await? else { return Ok(()) };
         let Some(members) = child(&top, cluster).await? else { return Ok(()) };
         remove_entry(&members, member).await
     };

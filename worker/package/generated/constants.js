@@ -1,19 +1,15 @@
 // Constants of the Rust sources. `cargo xtask fix` writes this file: do not edit it.
 
-// crates/member/api/src/lib.rs
-export const ETCD_VERSION = '3.7.3';
-export const ETCD_CLUSTER_VERSION = '3.7.0';
-
-// crates/member/api/src/limits.rs
+// crates/member/api
+export const ETCD_VERSION = "3.7.3";
+export const ETCD_CLUSTER_VERSION = "3.7.0";
 export const BATCHED_RENEWALS = 2048;
-export const LINK_QUEUE_BYTES = 128 * 1024 * 1024;
-export const LINK_REST_MS = 14_000;
+export const LINK_QUEUE_BYTES = 134217728;
+export const LINK_REST_MS = 14000;
 export const TXN_DEPTH = 32;
 export const VOTERS = 9;
-export const WATCHES_PER_SESSION = 10_000;
-export const WATCH_QUEUE_BYTES = 4 * 1024 * 1024;
-
-// crates/member/api/src/frame.rs
+export const WATCHES_PER_SESSION = 10000;
+export const WATCH_QUEUE_BYTES = 4194304;
 export const CloseCode = {
   Malformed: 4001,
   TooLarge: 4002,
@@ -27,8 +23,6 @@ export const CloseCode = {
   Unsaved: 4010,
   Uninvited: 4011,
 };
-
-// crates/member/api/src/maintenance.rs
 export const AlarmAction = {
   Get: 0,
   Activate: 1,
@@ -39,8 +33,6 @@ export const AlarmType = {
   NoSpace: 1,
   Corrupt: 2,
 };
-
-// crates/member/api/src/session.rs
 export const CallNumber = {
   Range: 1,
   Put: 2,
@@ -87,8 +79,6 @@ export const CallNumber = {
   ArchiveRange: 62,
   Verify: 63,
 };
-
-// crates/member/api/src/sidecar.rs
 export const FromSidecar = {
   SidecarTasks: 1,
   Call: 2,
@@ -98,10 +88,10 @@ export const FromSidecar = {
   Status: 6,
 };
 
-// crates/member/node/src/running/quota.rs
-export const RESERVE_SESSION = 1_000_000_000_000_000;
+// crates/member/node
+export const RESERVE_SESSION = 1000000000000000;
 
-// crates/etcd/callers/src/effect.rs
+// crates/etcd/callers
 export const Effect = {
   Read: 0,
   Renewal: 1,
@@ -111,52 +101,49 @@ export const Effect = {
   Put: 5,
 };
 
-// crates/etcd/gateway/src/lib.rs
+// crates/etcd/gateway
 /** @param {number} code */
 export function httpStatus(code) {
-  if ([0].includes(code)) return 200;
-  if ([1].includes(code)) return 499;
-  if ([3, 9, 11].includes(code)) return 400;
-  if ([4].includes(code)) return 504;
-  if ([5].includes(code)) return 404;
-  if ([6, 10].includes(code)) return 409;
-  if ([7].includes(code)) return 403;
-  if ([8].includes(code)) return 429;
-  if ([12].includes(code)) return 501;
-  if ([14].includes(code)) return 503;
-  if ([16].includes(code)) return 401;
+  if (code === 0) return 200;
+  if (code === 1) return 499;
+  if (code === 3) return 400;
+  if (code === 4) return 504;
+  if (code === 5) return 404;
+  if (code === 6) return 409;
+  if (code === 7) return 403;
+  if (code === 8) return 429;
+  if (code === 9) return 400;
+  if (code === 10) return 409;
+  if (code === 11) return 400;
+  if (code === 12) return 501;
+  if (code === 14) return 503;
+  if (code === 16) return 401;
   return 500;
 }
 
-// crates/kvorum/src/transport/bundle.rs
-export const BUNDLE_BYTES = 64 * 1024;
+// crates/kvorum/src/transport
+export const BUNDLE_BYTES = 65536;
 export const BUNDLE_LENGTH_BYTES = 4;
 export const BUNDLE_MARK = 0;
+export const REST_OFFER = "rest";
 
-// crates/kvorum/src/transport/rest.rs
-export const REST_OFFER = 'rest';
+// crates/member/profiles
+export const HISTORY_MS = 86400000;
+export const HISTORY_REVISIONS = 10000;
+export const HISTORY_BYTES = 1048576;
+export const WATCHED_BYTES = 67108864;
 
-// crates/member/profiles/src/lib.rs
-export const HISTORY_MS = 24 * 60 * 60 * 1000;
-export const HISTORY_REVISIONS = 10_000;
-export const HISTORY_BYTES = 1024 * 1024;
-export const WATCHED_BYTES = 64 * 1024 * 1024;
+// crates/member/storage
+export const FIRST_FILE = "log-00000001";
+export const RESTORED_FILE = "store-00000001";
 
-// crates/member/storage/src/log.rs
-export const FIRST_FILE = 'log-00000001';
-
-// crates/member/storage/src/restore.rs
-export const RESTORED_FILE = 'store-00000001';
-
-// web/src/browser/socket.rs
-export const ATTEMPT_MAX_MS = 12_000;
+// web/src/browser/constants.rs
+export const ATTEMPT_MAX_MS = 12000;
 export const ATTEMPT_MIN_MS = 5000;
 export const CHECK_MS = 1000;
 export const KEEPALIVE_MS = 2000;
-export const LARGE_BYTES = 16 * 1024;
+export const LARGE_BYTES = 16384;
 export const SILENT_CHECKS = 10;
 export const UNREAD_MS = 500;
-
-// web/src/browser/storage.rs
-export const MEMBERS_DIR = 'kvorum';
-export const RESTORES_DIR = 'kvorum-restore';
+export const MEMBERS_DIR = "kvorum";
+export const RESTORES_DIR = "kvorum-restore";

@@ -11,10 +11,10 @@
 use api::Bytes;
 use bytes::Buf as _;
 
-const MARK: u8 = 0;
+pub(crate) const MARK: u8 = 0;
 /// The size of the largest bundle, in bytes.
-const BUNDLE_BYTES: usize = 64 * 1024;
-const LENGTH_BYTES: usize = 4;
+pub(crate) const BUNDLE_BYTES: usize = 64 * 1024;
+pub(crate) const LENGTH_BYTES: usize = 4;
 
 /// The bundle that tells the other end that it may send bundles.
 pub(super) const EMPTY: Bytes = Bytes::from_static(&[MARK]);

@@ -6,7 +6,7 @@
 
 pub(crate) mod authority;
 pub(crate) mod bind;
-mod bundle;
+pub(crate) mod bundle;
 pub(crate) mod cork;
 pub(crate) mod descriptors;
 pub(crate) mod executor;
@@ -18,7 +18,7 @@ pub(crate) mod origin;
 mod ping;
 pub(crate) mod queue;
 pub(crate) mod rate_limit;
-mod rest;
+pub(crate) mod rest;
 pub(crate) mod settings;
 pub(crate) mod socket;
 pub(crate) mod stop;

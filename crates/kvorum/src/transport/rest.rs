@@ -17,7 +17,7 @@ use api::limits::LINK_REST_MS;
 
 use super::ping::PING_INTERVAL;
 
-pub(super) const OFFER: &str = "rest";
+pub(crate) const OFFER: &str = "rest";
 
 /// The intervals without a frame after which rest is offered.
 const SILENT_INTERVALS: u64 = 2;

@@ -6,6 +6,7 @@
 
 use prost::Message;
 
+use crate::KindEntry;
 use crate::through::message_through;
 
 /// The result of a request.
@@ -70,11 +71,11 @@ impl Code {
 }
 
 macro_rules! catalogue {
-    ($($(#[$doc:meta])* $name:ident => $code:ident, $text:literal;)*) => {
+    ($($(#[doc = $doc:literal])* $name:ident => $code:ident, $text:literal;)*) => {
         /// One error, as a client of etcd sees it.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Error {
-            $($(#[$doc])* $name,)*
+            $($(#[doc = $doc])* $name,)*
             /// The request cannot be served now. The text says why and what to do.
             Unavailable(String),
             /// The request is invalid, and etcd has no error for this.
@@ -89,6 +90,13 @@ macro_rules! catalogue {
         }
 
         impl Error {
+            /// The errors with a fixed text. Only tests use this list, so no program contains it.
+            pub const ENTRIES: &[KindEntry] = &[$(KindEntry {
+                name: stringify!($name),
+                about: concat!($($doc),*).trim_ascii(),
+                texts: &[$text],
+            },)*];
+
             /// The gRPC code of the error.
             pub fn code(&self) -> Code {
                 match self {

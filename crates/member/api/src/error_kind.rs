@@ -7,13 +7,33 @@
 //!
 //! [`Error`]: crate::Error
 
+/// A kind of error, as the npm package and the manual list it.
+#[derive(Clone, Copy, Debug)]
+pub struct KindEntry {
+    /// The name of the variant.
+    pub name: &'static str,
+    /// The comment of the variant, on one line: what the error means, and what to do.
+    pub about: &'static str,
+    /// How the texts of such errors begin.
+    pub texts: &'static [&'static str],
+}
+
 macro_rules! kinds {
-    ($($(#[$doc:meta])* $name:ident => $($text:literal),+;)*) => {
+    ($($(#[doc = $doc:literal])* $name:ident => $($text:literal),+;)*) => {
         /// What an error or the reason of a halt means.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum ErrorKind {
-            $($(#[$doc])* $name,)*
+            $($(#[doc = $doc])* $name,)*
+        }
+
+        impl ErrorKind {
+            /// All kinds. Only tests use this list, so no program contains it.
+            pub const ENTRIES: &[KindEntry] = &[$(KindEntry {
+                name: stringify!($name),
+                about: concat!($($doc),*).trim_ascii(),
+                texts: &[$($text),+],
+            },)*];
         }
 
         const TEXTS: &[(ErrorKind, &str)] = &[$($((ErrorKind::$name, $text),)+)*];

@@ -59,7 +59,7 @@ pub mod wire;
 
 pub use bytes::Bytes;
 pub use error::{Code, Error, Result};
-pub use error_kind::ErrorKind;
+pub use error_kind::{ErrorKind, KindEntry};
 pub use prefix::{prefix_end, prefix_range};
 pub use prost::Message;
 

@@ -16,6 +16,11 @@ macro_rules! one_of {
             $($(#[$doc])* $variant($message),)*
         }
 
+        impl $name {
+            /// The name and the field number of each variant.
+            pub const FIELDS: &[(&str, u32)] = &[$((stringify!($variant), $tag),)*];
+        }
+
         // With `inline(never)`, crates share the instances of these large generic functions.
         impl prost::Message for $name {
             #[inline(never)]

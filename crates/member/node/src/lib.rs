@@ -63,6 +63,7 @@ pub use node::{FinalFlush, InitialCheck, Node};
 pub use peers::cipher::Cipher;
 pub use peers::identity::{DirectoryOwner, generation, owner};
 pub use peers::summary::{FrameSummary, summarize};
+pub use running::RESERVE_SESSION;
 pub use running::repeats::REPEAT_MS;
 pub use state::level::LEVEL;
 

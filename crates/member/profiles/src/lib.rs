@@ -5,12 +5,13 @@ use node::{Retention, StorageLimits};
 use storage::{LogOptions, ReserveSize, StoreWorkerOptions};
 
 /// The time for which a store keeps its history by default.
-const HISTORY_MS: u64 = 24 * 60 * 60 * 1000;
-/// The further default limits of `openStore`'s history.
-const HISTORY_REVISIONS: i64 = 10_000;
-const HISTORY_BYTES: u64 = 1024 * 1024;
+pub const HISTORY_MS: u64 = 24 * 60 * 60 * 1000;
+/// The default limit of `openStore`'s history, in revisions.
+pub const HISTORY_REVISIONS: i64 = 10_000;
+/// The default limit of `openStore`'s history, in bytes.
+pub const HISTORY_BYTES: u64 = 1024 * 1024;
 /// The writes that stay in `openStore`'s history for a watch whose reader is busy.
-const WATCHED_BYTES: u64 = 64 * 1024 * 1024;
+pub const WATCHED_BYTES: u64 = 64 * 1024 * 1024;
 
 /// The default history of a store on Cloudflare.
 pub const CLOUDFLARE_RETENTION: Retention = Retention {

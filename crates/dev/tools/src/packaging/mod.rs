@@ -9,11 +9,9 @@
 mod archive;
 pub(crate) mod bindgen;
 mod bundle;
-pub(crate) mod constants;
 mod deb;
 pub(crate) mod dist;
 pub(crate) mod edge;
-pub(crate) mod error_kinds;
 mod function_order;
 pub(crate) mod generated;
 pub(crate) mod go;

@@ -30,6 +30,7 @@ const LAYERS: &[&str] = &[
     "library",
     "testing",
     "commands",
+    "javascript",
     "lib",
     "main",
 ];

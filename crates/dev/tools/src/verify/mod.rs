@@ -20,7 +20,6 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{CargoOpt, Metadata, MetadataCommand};
 
-use crate::packaging::{constants, error_kinds};
 use crate::{compile, mutants, root, run};
 
 type Check = (&'static str, fn() -> Result<()>);
@@ -32,8 +31,6 @@ const CHECKS: &[Check] = &[
     ("links", links::check),
     ("sources", || sources::check(&metadata()?)),
     ("imports", imports::check),
-    ("constants", constants::check),
-    ("errors", error_kinds::check),
     ("layers", layers::check),
     ("dependencies", || edges::check(&metadata()?)),
     ("features", features::check),
@@ -72,8 +69,9 @@ pub(crate) fn verify() -> Result<ExitCode> {
 /// `cargo xtask fix`: writes the constants for JavaScript, the kinds of errors and the package's
 /// reference, formats the code, and applies clippy's suggestions.
 pub(crate) fn fix() -> Result<ExitCode> {
-    constants::write()?;
-    error_kinds::write()?;
+    // These tests have the compiled values. Naming their package would compile libraries again.
+    let tests = ["test", "--quiet", "--lib", "javascript::"];
+    run::run(run::cargo().args(tests).env("UPDATE_GOLDENFILES", "1"))?;
     reference::write()?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
     let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];

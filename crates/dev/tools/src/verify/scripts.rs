@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde_json::json;
 
 use super::{fail_if_any, lines};
-use crate::packaging::{constants, error_kinds, generated};
+use crate::packaging::generated;
 use crate::test::tools;
 use crate::{root, run};
 
@@ -31,6 +31,10 @@ const PACKAGE_TYPES: [(&str, &str); 4] = [
     ("kvorum/cloudflare", "cloudflare/index.d.ts"),
     ("kvorum/cloudflare/cluster", "cloudflare/cluster/index.d.ts"),
 ];
+
+/// The scripts that tests of the crate `kvorum` write. Prettier leaves them alone.
+const FROM_RUST: [&str; 2] =
+    ["worker/package/generated/constants.js", "worker/package/generated/error-texts.js"];
 
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
@@ -93,11 +97,7 @@ fn program(name: &str) -> Command {
 fn prettier(mode: &str, scripts: &[String]) -> Command {
     let mut prettier = program("prettier");
     prettier.args([mode, "--log-level", "warn", "--config", "tests/prettier.config.mjs"]);
-    prettier.args(
-        scripts
-            .iter()
-            .filter(|path| ![constants::FILE, error_kinds::TABLE].contains(&path.as_str())),
-    );
+    prettier.args(scripts.iter().filter(|path| !FROM_RUST.contains(&path.as_str())));
     prettier
 }
 

@@ -34,6 +34,7 @@ mod writes;
 use api::session::Response;
 use api::{Error, Result};
 use mvcc::Watchers;
+pub use quota::RESERVE_SESSION;
 pub(crate) use quota::makes_room_for;
 use raft::eraftpb::ConfState;
 pub(crate) use requests::Frontend;

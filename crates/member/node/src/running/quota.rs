@@ -25,7 +25,7 @@ const ROOM_BYTES: u64 = 1024 * 1024;
 
 /// The session of the host whose writes may exceed the quota by the reserve. The host holds history
 /// back until it has made these writes, so their refusal would keep the store full.
-const RESERVE_SESSION: u64 = 1_000_000_000_000_000;
+pub const RESERVE_SESSION: u64 = 1_000_000_000_000_000;
 /// The reserve is as large as the quota, within these bounds.
 const RESERVE_MIN_BYTES: u64 = 1024 * 1024;
 const RESERVE_MAX_BYTES: u64 = 64 * 1024 * 1024;
