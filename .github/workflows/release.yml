@@ -55,10 +55,10 @@ jobs:
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
       - run: rustup toolchain install
-      - run: cargo xtask dist
       - uses: actions/setup-node@v6
         with:
           node-version: 20
+      - run: cargo xtask dist
       - name: Try the program and the npm package
         timeout-minutes: 10
         run: |
@@ -157,6 +157,9 @@ jobs:
       - id: pages
         uses: actions/configure-pages@v6
       - run: rustup toolchain install
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
       # The site is built again, because the preview picture of shared links needs its address.
       - run: cargo xtask build --page-only
         env:

@@ -23,7 +23,8 @@ const HEAD = ['', 'callers', 'puts/s', 'p50 ms', 'p99 ms', 'puts a flush'];
 
 scene('puts in a browser', async (stage) => {
   const site = await stage.site({
-    'browser.js': (text) => countSyncs(text).replace('host = new Host(', 'host = self.host = new Host('),
+    'browser.js': (text) => text.replace('host = new Host(', 'host = self.host = new Host('),
+    'host.js': countSyncs,
   });
   const hub = await stage.hub({ site });
   const browser = await stage.browser(hub);

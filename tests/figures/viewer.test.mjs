@@ -37,7 +37,9 @@ scene(
   'a backup is looked into',
   async (stage) => {
     const file = await backup(stage);
-    const browser = await stage.browser(stage.ends(await FileServer.start(need('KVORUM_SITE'))));
+    const browser = await stage.browser(
+      stage.ends(await FileServer.start(need('KVORUM_BUNDLED_SITE'))),
+    );
     const tab = await browser.open('/');
     await tab.leader();
     const [before, begun] = [await peak(browser), performance.now()];

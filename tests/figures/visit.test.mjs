@@ -111,7 +111,10 @@ const median = (values) => values.toSorted((a, b) => a - b)[Math.floor(values.le
 scene(
   'a first visit',
   async (stage) => {
-    const sites = { release: process.env.KVORUM_RELEASED_SITE, 'this build': need('KVORUM_SITE') };
+    const sites = {
+      release: process.env.KVORUM_RELEASED_SITE,
+      'this build': need('KVORUM_BUNDLED_SITE'),
+    };
     const rows = Object.keys(HOSTS).flatMap((host) =>
       Object.keys(sites)
         .filter((build) => sites[build])

@@ -53,7 +53,7 @@ async function open(stage) {
   const source = await readFile(new URL('../lib/held_back.js', import.meta.url), 'utf8');
   const opened = 'await patiently(() => file.createSyncAccessHandle())';
   const site = await stage.site({
-    'browser.js': (text) => `${text.replaceAll(opened, `new HeldBack(${opened})`)}\n${source}`,
+    'opfs.js': (text) => `${text.replaceAll(opened, `new HeldBack(${opened})`)}\n${source}`,
   });
   const hub = await stage.hub({ site });
   const browser = await stage.browser(hub);

@@ -13,7 +13,7 @@ import { until } from '../lib/until.mjs';
 scene('a page without a server serves below a path, offline and in several tabs', async (stage) => {
   const host = join(stage.dir, 'host');
   await mkdir(host);
-  await symlink(need('KVORUM_SITE'), join(host, 'kvorum'));
+  await symlink(need('KVORUM_BUNDLED_SITE'), join(host, 'kvorum'));
   const server = stage.ends(await FileServer.start(host));
   const browser = await stage.browser(server);
   const first = await browser.open('/kvorum/');
@@ -58,7 +58,7 @@ scene('a page without a server serves below a path, offline and in several tabs'
 
 scene('a browser loads the files of a page once, and anew when the site has changed', async (stage) => {
   const host = join(stage.dir, 'host');
-  await cp(need('KVORUM_SITE'), host, { recursive: true });
+  await cp(need('KVORUM_BUNDLED_SITE'), host, { recursive: true });
   const server = stage.ends(await FileServer.start(host));
   const browser = await stage.browser(server);
   const tab = await browser.open('/');

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { press } from './lib/page.mjs';
@@ -27,8 +27,19 @@ async function up(stage) {
   const [port] = await freePorts(1);
   const cargo = join(stage.dir, 'cargo');
   writeFileSync(cargo, CARGO, { mode: 0o755 });
+  // `up` needs no Node. These take the place of its programs, and leave a note if they are called.
+  const [bin, called] = [join(stage.dir, 'bin'), join(stage.dir, 'called')];
+  mkdirSync(bin);
+  for (const name of ['node', 'nodejs', 'npm', 'npx', 'esbuild']) {
+    writeFileSync(join(bin, name), `#!/bin/sh\ntouch '${called}'\nexit 1\n`, { mode: 0o755 });
+  }
+  const noNode = {
+    PATH: `${bin}:${process.env.PATH}`,
+    NODE: join(bin, 'node'),
+    NPM: join(bin, 'npm'),
+  };
   const child = spawn(need('KVORUM_TOOLS'), ['up', '--no-open', `--port=${port}`], {
-    env: { ...process.env, CARGO: cargo },
+    env: { ...process.env, ...noNode, CARGO: cargo },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const end = () => {
@@ -37,6 +48,7 @@ async function up(stage) {
   };
   return stage.ends({
     end,
+    hasCalledNode: () => existsSync(called),
     url: `http://127.0.0.1:${port}`,
     build: (part) => writeFileSync(`${cargo}.${part}`, ''),
     nextLine: () =>
@@ -76,6 +88,7 @@ scene(
 
     server.build('program');
     assert.equal(await server.nextLine(), `kvorum ready: ${server.url}/\n`);
+    assert.equal(server.hasCalledNode(), false);
     const etcdctl = new Etcdctl(server.url);
     // Unlike a read, a write is not sent again.
     await etcdctl.run('put', 'size', 'large');

@@ -24,7 +24,7 @@ async function checkSize(dir, isBundled) {
 }
 
 test("a cluster's Worker has less than 2 MB gzipped", () =>
-  checkSize(need('KVORUM_EDGE'), () => true));
+  checkSize(need('KVORUM_BUNDLED_EDGE'), () => true));
 
 scene('the package adds less than 2 MB gzipped to a Worker', async (stage) => {
   const { dir } = await Project.unpack(stage.dir);

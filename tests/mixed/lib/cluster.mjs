@@ -29,7 +29,7 @@ export class MixedCluster {
 
   async #start(stage) {
     const addLink = (text) => text.replace(...SECOND_LINK);
-    const site = await stage.site({ 'host.js': addLink, 'browser.js': addLink });
+    const site = await stage.site({ 'host.js': addLink });
     [this.#stage, this.#site] = [stage, site];
     const [shared, ...ports] = await lastingPorts(1 + KINDS.length);
     const hub = (port, slots) => {

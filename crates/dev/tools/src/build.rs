@@ -7,6 +7,7 @@ use anyhow::Result;
 use clap::Args;
 
 use crate::compile::Kind;
+use crate::packaging::bundle::Form;
 use crate::packaging::{generated, site};
 use crate::{root, run};
 
@@ -52,7 +53,11 @@ pub(crate) fn program_with(site: &Path, profile: &str) -> Command {
 /// Builds the site. Each kind of build has its own directory, so that a development build is never
 /// shipped.
 pub(crate) fn site(kind: Kind) -> Result<PathBuf> {
-    let dir = root::target().join(if kind == Kind::Release { "site" } else { "site-dev" });
-    generated::save(&site::build(kind, &dir, None)?)?;
+    let (form, dir) = match kind {
+        Kind::Release => (Form::Bundled, "site"),
+        _ => (Form::Plain, "site-dev"),
+    };
+    let dir = root::target().join(dir);
+    generated::save(&site::build(kind, form, &dir, None)?)?;
     Ok(dir)
 }

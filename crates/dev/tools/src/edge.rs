@@ -10,6 +10,7 @@ use clap::Args;
 use rustix::process::Signal;
 
 use crate::compile::Kind;
+use crate::packaging::bundle::Form;
 use crate::packaging::edge::build;
 use crate::serve::{self, Readiness};
 use crate::test::tools;
@@ -40,12 +41,12 @@ pub(crate) struct Options {
 pub(crate) fn edge(options: &Options) -> Result<()> {
     let kind = if options.debug_wasm { Kind::Debug } else { Kind::Release };
     if options.build {
-        return build(kind).map(drop);
+        return build(kind, Form::Bundled).map(drop);
     }
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, options.port));
     up::listen(address)?;
     let workerd = workerd()?;
-    let dir = build(kind)?;
+    let dir = build(kind, Form::Bundled)?;
     let objects = root::path(".kvorum").join(format!("edge-{}", options.port));
     fs::create_dir_all(&objects).with_context(|| format!("cannot make {}", objects.display()))?;
     let mut command = run::command(workerd);

@@ -40,7 +40,7 @@ struct Args {
 enum Command {
     /// Build the page, the wasm module that runs a member, and the native program.
     Build(build::Options),
-    /// Build the page into a directory, for the program's build script.
+    /// Build the page into a directory, for the program's build script. It needs no Node.
     #[command(hide = true)]
     Site {
         /// The directory.
@@ -89,7 +89,10 @@ fn main() -> ExitCode {
 fn run_command(command: &Command) -> Result<ExitCode> {
     match command {
         Command::Build(options) => drop(build::build(*options)?),
-        Command::Site { dir } => drop(packaging::site::build(compile::Kind::Release, dir, None)?),
+        Command::Site { dir } => {
+            let form = packaging::bundle::Form::Plain;
+            packaging::site::build(compile::Kind::Release, form, dir, None)?;
+        }
         Command::Package => drop(packaging::package::package(compile::Kind::Release)?),
         Command::GoModules => drop(packaging::go::build()?),
         Command::Dist => dist::dist()?,

@@ -12,6 +12,7 @@ use clap::Args;
 
 use crate::compile::{self, Kind};
 use crate::early_page::EarlyPage;
+use crate::packaging::bundle::Form;
 use crate::packaging::{generated, site};
 use crate::serve::responds_with;
 use crate::{root, run};
@@ -43,7 +44,8 @@ pub(crate) fn up(options: &Options) -> Result<()> {
     let data_dir = root::path(".kvorum").join(format!("up-{port}"));
 
     run::step("Step 1/3", "the page and its members");
-    let (files, build) = site::assemble(&generated::modules(compile::FIRST_MODULES, kind)?, None)?;
+    let (files, build) =
+        site::assemble(&generated::modules(compile::FIRST_MODULES, kind)?, Form::Plain, None)?;
     let page = EarlyPage::serve(listen(address)?, files, !data_dir.exists());
     // If the rest is built already, the hub opens the page.
     let (built, wait) = mpsc::channel::<()>();
@@ -56,7 +58,7 @@ pub(crate) fn up(options: &Options) -> Result<()> {
     run::step("Step 2/3", &format!("the terminal and the other parts of http://{address}/"));
     let (dir, mut files) = (root::target().join("site-dev"), site::Files::new());
     // The site keeps its id, or the hub would ask open pages to reload.
-    generated::save(&site::build(kind, &dir, Some(&build))?)?;
+    generated::save(&site::build(kind, Form::Plain, &dir, Some(&build))?)?;
     site::collect(&dir, "", &mut files)?;
     page.complete(files);
 

@@ -1,56 +1,63 @@
-//! Joins the files of a first visit, because each request costs a round trip.
+//! Bundles and minifies what is released, with esbuild and the scripts in `tests/bundle`.
 
-use anyhow::{Context, Result};
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::process::Stdio;
 
-use super::package::joined::Joined;
+use anyhow::{Context, Result, ensure};
+
 use super::site::Files;
+use crate::test::tools;
+use crate::{root, run};
 
-/// The script of a member's Worker. The modules that it imports stay in the site, because Node and
-/// the pages of earlier builds load them by their names.
-const WORKER: &str = "browser.js";
+/// How a product has its scripts and styles.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// As they are written. `up` and `cargo install` use this form, because it needs no Node.
+    Plain,
+    /// As they are released.
+    Bundled,
+}
 
-/// The page's style sheet, which consists of imports.
-pub(super) const STYLES: &str = "page.css";
-
-pub(super) fn first_load(files: &mut Files) -> Result<()> {
-    let script = format!("const $modules = {{}};\n{}", Joined::new(files, WORKER)?.text);
-    files.insert(WORKER.into(), script.into_bytes());
-    let (list, mut styles) = (String::from_utf8(files[STYLES].clone())?, Vec::new());
-    for name in list.lines().filter_map(|it| it.strip_prefix("@import \"")?.strip_suffix("\";")) {
-        styles.extend(files.get(name).with_context(|| format!("{STYLES} needs {name}"))?);
-        // The manual uses `style.css` too.
-        if name.starts_with("assets/") {
-            files.remove(name);
-        }
+impl Form {
+    /// The directory for a product in this form.
+    pub(crate) fn dir(self, product: &str) -> String {
+        format!("{}{product}", if self == Self::Plain { "plain-" } else { "" })
     }
-    files.insert(STYLES.into(), styles);
+}
+
+/// Replaces the scripts and styles of a product: `site`, `worker` or `package`.
+pub(super) fn bundle(product: &str, files: &mut Files) -> Result<()> {
+    let is_source = |name: &str| {
+        name == "package.json" || [".js", ".mjs", ".css"].iter().any(|end| name.ends_with(end))
+    };
+    let mut sources = BTreeMap::new();
+    for (name, bytes) in files.extract_if(.., |name, _| is_source(name)) {
+        let text = String::from_utf8(bytes).with_context(|| format!("{name} is not text"))?;
+        sources.insert(name, text);
+    }
+    let mut command = run::command(node()?);
+    command.arg(root::path("tests/bundle/main.mjs")).arg(product);
+    let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+    let mut child = child.context("cannot start Node.js")?;
+    let input = serde_json::to_vec(&sources)?;
+    let written = child.stdin.take().expect("the input is piped").write_all(&input);
+    let output = child.wait_with_output()?;
+    ensure!(output.status.success(), "esbuild could not bundle the {product}");
+    written?;
+    let shipped: BTreeMap<String, String> = serde_json::from_slice(&output.stdout)?;
+    files.extend(shipped.into_iter().map(|(name, text)| (name, text.into_bytes())));
     Ok(())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::{Files, first_load};
-
-    #[test]
-    fn a_worker_and_the_styles_are_one_file_each() {
-        let mut files = Files::from(
-            [
-                ("browser.js", "import * as wasm from './glue.js';\nwasm.default();\n"),
-                ("glue.js", "function init() {}\nexport { init as default };\n"),
-                ("page.css", "/* c */\n@import \"style.css\";\n@import \"assets/a.css\";\n"),
-                ("style.css", "b {}\n"),
-                ("assets/a.css", "a {}\n"),
-            ]
-            .map(|(name, text)| (name.into(), text.into())),
-        );
-        first_load(&mut files).unwrap();
-        assert_eq!(
-            Vec::from_iter(files.keys()),
-            ["browser.js", "glue.js", "page.css", "style.css"]
-        );
-        assert_eq!(files["page.css"], b"b {}\na {}\n");
-        let script = str::from_utf8(&files["browser.js"]).unwrap();
-        assert!(script.contains("exports.default = init;\n"), "{script}");
-        assert!(script.ends_with("const wasm = $modules['glue.js'];\nwasm.default();\n}\n"));
-    }
+/// Finds Node, and installs esbuild. Unlike the tests, a build installs nothing in the system.
+fn node() -> Result<PathBuf> {
+    let find = |variable, names| std::env::var_os(variable).map(PathBuf::from).or(run::find(names));
+    let node = find("NPM", &["npm"]).and(find("NODE", &["node", "nodejs"])).context(
+        "this build needs Node.js and npm on the PATH, for esbuild; `cargo xtask up` and \
+         `cargo install` do not",
+    )?;
+    tools::test_packages()?;
+    Ok(node)
 }

@@ -7,6 +7,7 @@ use crate::compile::{self, Kind};
 use crate::{root, run};
 use anyhow::{Context, Result};
 
+use super::bundle::{Form, bundle};
 use super::site::{Files, collect};
 use super::{bindgen, generated, link};
 
@@ -21,12 +22,15 @@ const CONFIG: &str = "local.capnp";
 const SITE_WORKER: &str = "site.js";
 
 /// Writes all files for the deployment to `target/edge`, without subdirectories.
-pub(crate) fn build(kind: Kind) -> Result<PathBuf> {
+pub(crate) fn build(kind: Kind, form: Form) -> Result<PathBuf> {
     let modules = generated::modules(compile::OBJECT_MODULES, kind)?;
     generated::save(&modules)?;
     let sources = generated::package_with(&generated::with_fast_node(modules, kind)?)?;
     let mut files = link::link(&sources, |path| path.starts_with(CLUSTER), link::file_name)?;
-    let (project, dir) = (root::path(PROJECT), root::target().join(kind.dir("edge")));
+    if form == Form::Bundled {
+        bundle("worker", &mut files)?;
+    }
+    let (project, dir) = (root::path(PROJECT), root::target().join(kind.dir(&form.dir("edge"))));
     let config = fs::read_to_string(project.join(CONFIG)).context(CONFIG)?;
     files.insert(CONFIG.into(), config.replace("{{modules}}", &module_list(&files)).into());
     files.insert(SITE_WORKER.into(), fs::read(project.join(SITE_WORKER)).context(SITE_WORKER)?);

@@ -3,12 +3,12 @@
 //!
 //! Each product starts from the same modules: `bindgen` writes their JavaScript, `generated` puts
 //! that beside the package's scripts, and `link` collects what the entry points import. `site`,
-//! `package` and `edge` lay the files out, and `dist` adds the program, the `deb`, the `wheel`
-//! and the modules of `go`.
+//! `package` and `edge` lay the files out, `bundle` gives them to esbuild, and `dist` adds the
+//! program, the `deb`, the `wheel` and the modules of `go`.
 
 mod archive;
 pub(crate) mod bindgen;
-mod bundle;
+pub(crate) mod bundle;
 mod deb;
 pub(crate) mod dist;
 pub(crate) mod edge;
@@ -16,11 +16,11 @@ mod function_order;
 pub(crate) mod generated;
 pub(crate) mod go;
 pub(crate) mod hooks;
+mod import_names;
 pub(crate) mod imports;
 pub(crate) mod link;
 pub(crate) mod manual;
 pub(crate) mod package;
-mod shrink;
 pub(crate) mod site;
 mod size;
 pub(crate) mod wheel;

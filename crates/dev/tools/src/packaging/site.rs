@@ -7,7 +7,7 @@
 //! kvorum_web.js, …_bg.wasm   the page
 //! kvorum_worker.js, …        the node
 //! *.js                       web/scripts/*.js, and what they import from worker/package
-//! *.css, assets/…            web/*.css, web/assets/…; page.css contains the sheets that it imports
+//! *.css, assets/…            web/*.css, web/assets/…
 //! lessons/…                  web/lessons/…, each NAME.md also as NAME.txt
 //! docs/*.html                the pages that the index lists, with the template web/manual.html
 //! *.br                       each of these files but the lessons, compressed for servers
@@ -25,8 +25,9 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest as _, Sha256};
 
+use super::bundle::{Form, bundle};
 use super::size::{self, Sizes};
-use super::{bindgen, bundle, generated, link, manual, shrink};
+use super::{bindgen, generated, import_names, link, manual};
 
 /// The files of a site by their path in it.
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
@@ -63,12 +64,12 @@ const URL_VARIABLE: &str = "KVORUM_SITE_URL";
 
 /// Builds the site in this directory. Returns the files of its modules. With an `id`, it completes
 /// the site of that build.
-pub(crate) fn build(kind: Kind, dir: &Path, id: Option<&str>) -> Result<Files> {
+pub(crate) fn build(kind: Kind, form: Form, dir: &Path, id: Option<&str>) -> Result<Files> {
     let modules = generated::modules(compile::MODULES, kind)?;
-    let (files, build) = assemble(&modules, id)?;
+    let (files, build) = assemble(&modules, form, id)?;
     let files = run::timed("Packing", "the site", || pack(files, dir, kind))?;
     write(&files, dir)?;
-    if kind == Kind::Release {
+    if kind == Kind::Release && form == Form::Bundled {
         measure(&files).print();
     }
     run::step("Built", &format!("{} (build {build})", root::relative(dir)));
@@ -76,11 +77,13 @@ pub(crate) fn build(kind: Kind, dir: &Path, id: Option<&str>) -> Result<Files> {
 }
 
 /// The files of a site with these modules, and the id of its build.
-pub(crate) fn assemble(modules: &Files, id: Option<&str>) -> Result<(Files, String)> {
+pub(crate) fn assemble(modules: &Files, form: Form, id: Option<&str>) -> Result<(Files, String)> {
     let mut files = linked(modules)?;
     collect_documents(&mut files)?;
-    bundle::first_load(&mut files)?;
-    shrink::first_load(&mut files);
+    import_names::shorten(&mut files);
+    if form == Form::Bundled {
+        bundle("site", &mut files)?;
+    }
     let build = fill(&mut files, id)?;
     Ok((files, build))
 }
@@ -95,8 +98,8 @@ fn linked(modules: &Files) -> Result<Files> {
     link::link(&sources, is_entry, place)
 }
 
-/// The name of a source in the site. Scripts must keep their names, because pages of earlier builds
-/// load them on demand, and the place of `offline.js` sets the scope of its service worker.
+/// The name of a source in the site. Pages of 0.6.0 load scripts on demand by these names, and the
+/// place of `offline.js` sets the scope of its service worker.
 fn place(path: &str) -> &str {
     let asset = path.strip_prefix("web/").filter(|name| name.starts_with("assets/"));
     asset.or(path.strip_prefix(generated::SITE_DIR)).unwrap_or(link::file_name(path))
@@ -109,7 +112,7 @@ fn collect_documents(files: &mut Files) -> Result<()> {
     let text = text.with_context(|| format!("cannot read {}", index.display()))?;
     let url = std::env::var(URL_VARIABLE).unwrap_or_default();
     insert(files, "index.html".into(), with_site_url(&text, &url)?.into_bytes())?;
-    for name in ["style.css", bundle::STYLES] {
+    for name in ["style.css", "page.css"] {
         insert(files, name.into(), fs::read(root::path("web").join(name))?)?;
     }
     let mut lessons = Files::new();

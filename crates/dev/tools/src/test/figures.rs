@@ -8,6 +8,7 @@ use anyhow::{Result, ensure};
 use super::prepare;
 use super::steps::{Need, logged, node_tests, test_files};
 use crate::compile::Kind;
+use crate::packaging::{bundle::Form, site};
 use crate::{build, dist, root};
 
 /// Runs the benchmarks, or the one with this name, and prints their tables.
@@ -24,7 +25,10 @@ pub(crate) fn figures(name: Option<&str>) -> Result<ExitCode> {
     prepared.ensure_complete()?;
     // Tests take a debug build of the program, which would be the slowest part behind a hub.
     let site = build::site(Kind::Release)?;
-    prepared.env.extend([("KVORUM_BIN", dist::program(&site)?), ("KVORUM_SITE", site)]);
+    let plain = root::target().join(Form::Plain.dir("site"));
+    site::build(Kind::Release, Form::Plain, &plain, None)?;
+    prepared.env.extend([("KVORUM_BIN", dist::program(&site)?), ("KVORUM_SITE", plain)]);
+    prepared.env.push(("KVORUM_BUNDLED_SITE", site));
     let mut node = node_tests(&prepared, &files);
     // The model of Cloudflare's clock would be part of what is measured.
     node.env("KVORUM_CLOCK", "workerd");

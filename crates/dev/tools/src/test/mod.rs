@@ -39,6 +39,7 @@ pub(crate) use self::figures::figures;
 use self::steps::{Need, STEPS, Step};
 use self::tools::Env;
 use crate::compile::{self, Kind};
+use crate::packaging::bundle::Form;
 use crate::packaging::{self, generated, go, package, site};
 use crate::{edge, processor_time, root, run};
 
@@ -220,18 +221,31 @@ fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
             vec![("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER", runner)]
         }
         Need::Edge => {
-            vec![("WORKERD", edge::workerd()?), ("KVORUM_EDGE", packaging::edge::build(kind)?)]
+            vec![
+                ("WORKERD", edge::workerd()?),
+                ("KVORUM_EDGE", packaging::edge::build(kind, Form::Plain)?),
+                ("KVORUM_BUNDLED_EDGE", packaging::edge::build(kind, Form::Bundled)?),
+            ]
         }
         Need::Fixtures => tools::fixtures()?,
         Need::Bucket => vec![("KVORUM_BUCKET", compile::program("examples/bucket")?)],
         Need::Package => vec![("KVORUM_PACKAGE", package::package(kind)?)],
         Need::Site => {
-            let dir = root::target().join(kind.dir("site"));
-            generated::save(&site::build(kind, &dir, None)?)?;
-            prepared.site = Some(dir.clone());
+            let build = |form: Form| {
+                let dir = root::target().join(kind.dir(&form.dir("site")));
+                generated::save(&site::build(kind, form, &dir, None)?).map(|()| dir)
+            };
+            // Most tests use the plain form, because they can edit its scripts.
+            let (dir, bundled) = (build(Form::Plain)?, build(Form::Bundled)?);
+            prepared.site = Some(bundled.clone());
             // The program is a debug build, because a release takes longer than most steps.
             let (program, tools) = (compile::program("kvorum")?, compile::program("tools")?);
-            vec![("KVORUM_BIN", program), ("KVORUM_TOOLS", tools), ("KVORUM_SITE", dir)]
+            vec![
+                ("KVORUM_BIN", program),
+                ("KVORUM_TOOLS", tools),
+                ("KVORUM_SITE", dir),
+                ("KVORUM_BUNDLED_SITE", bundled),
+            ]
         }
     };
     prepared.env.extend(env);

@@ -63,10 +63,15 @@ pub(crate) fn node() -> Result<Env> {
         );
     }
     let tests = root::path("tests");
-    let npm = packages(&tests, "playwright-core")?;
+    let npm = test_packages()?;
     let deno = platform_program(&tests.join("node_modules/@deno"), "deno")?;
     let bun = platform_program(&tests.join("node_modules/@oven"), "bin/bun")?;
     Ok(vec![("NODE", node), ("NPM", npm), ("DENO", deno), ("BUN", bun)])
+}
+
+/// Installs the packages of `tests/package-lock.json`. Returns the path of npm.
+pub(crate) fn test_packages() -> Result<PathBuf> {
+    packages(&root::path("tests"), "playwright-core")
 }
 
 /// Runs `npm ci` in `dir`, unless the lock file is unchanged and the package `name` is installed.

@@ -5,12 +5,9 @@
 //! package.json, README.md, scripts, types   worker/package, with placeholders replaced
 //! kvorum_*_bg.wasm                          the modules, where users' builds copy them from
 //! page                                      the part of the site for consoles and guests
-//! *.cjs, *.d.cts                            the files for Node, converted for `require`
-//! joined, node/joined.js                    the files for Node, joined for a quick `import`
+//! joined, node/joined-*                     the bundles for `import` and `require` in Node
+//! *.d.cts                                   the types for `require`
 //! ```
-
-mod commonjs;
-pub(super) mod joined;
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -20,6 +17,7 @@ use anyhow::{Context, Result};
 use flate2::read::GzDecoder;
 
 use super::archive::{self, Entry};
+use super::bundle::{Form, bundle};
 use super::site::{self, Files, fill_placeholders};
 use super::{generated, link};
 use crate::compile::{self, Kind};
@@ -64,7 +62,7 @@ fn gunzip(file: &Path) -> io::Result<Vec<u8>> {
 fn files(kind: Kind) -> Result<Files> {
     let modules = generated::modules(compile::MODULES, kind)?;
     generated::save(&modules)?;
-    let (mut page, _) = site::assemble(&modules, None)?;
+    let (mut page, _) = site::assemble(&modules, Form::Bundled, None)?;
     page.retain(|name, _| !NOT_OF_CONSOLE.iter().any(|start| name.starts_with(start)));
     let modules = generated::with_faults(generated::with_fast_node(modules, kind)?, kind)?;
     let is_shipped = |path: &str| !path.starts_with(generated::SITE_DIR);
@@ -77,11 +75,23 @@ fn files(kind: Kind) -> Result<Files> {
             *bytes = text.into_bytes();
         }
     }
-    commonjs::add_package(&mut files)?;
-    joined::add(&mut files)?;
+    add_commonjs_types(&mut files)?;
+    bundle("package", &mut files)?;
     files.extend(page.into_iter().map(|(name, bytes)| (format!("page/{name}"), bytes)));
     super::manual::link_package_readme(&mut files)?;
     Ok(files)
+}
+
+/// Adds each `NAME.d.cts` that the manifest names, as a copy of `NAME.d.ts`.
+fn add_commonjs_types(files: &mut Files) -> Result<()> {
+    let manifest = String::from_utf8(files["package.json"].clone())?;
+    for stem in manifest.split('"').filter_map(|it| it.strip_prefix("./")?.strip_suffix(".d.cts")) {
+        let types =
+            files.get(&format!("{stem}.d.ts")).with_context(|| format!("no {stem}.d.ts"))?;
+        let types = str::from_utf8(types)?.replace("./index.js'", "./index.cjs'");
+        files.insert(format!("{stem}.d.cts"), types.into_bytes());
+    }
+    Ok(())
 }
 
 /// The name of a source in the package.
