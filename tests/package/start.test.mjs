@@ -16,6 +16,22 @@ test("a first put loads none of Node's network code", async () => {
   assert.equal(loaded, '[]\n');
 });
 
+test('classes keep their names in the bundles, and a test can replace what it requires', async () => {
+  await project.run(`
+    import assert from 'node:assert/strict';
+    import { createRequire } from 'node:module';
+    const required = createRequire(import.meta.url)('kvorum');
+    for (const kvorum of [await import('kvorum'), required]) {
+      const etcd = await kvorum.open();
+      const error = await etcd.get('a', { revision: 9 }).catch((error) => error);
+      assert.equal(error.constructor.name, 'EtcdError');
+      assert.equal(kvorum.open.name, 'open');
+      await etcd.close();
+    }
+    assert.ok(Object.getOwnPropertyDescriptor(required, 'open').writable);
+  `);
+});
+
 test('all entry points share the joined modules, and export what the separate ones do', async () => {
   const { exports } = JSON.parse(
     readFileSync(join(project.dir, 'node_modules/kvorum/package.json')),

@@ -70,7 +70,7 @@ uses(
 );
 
 uses(['tabs', 'control_plane'], 'a lesson on Kubernetes runs pods without a hub', async (stage) => {
-  const server = stage.ends(await FileServer.start(need('KVORUM_BUNDLED_SITE')));
+  const server = stage.ends(await FileServer.start(need('KVORUM_SITE')));
   const tab = await (await stage.browser(server)).open('/?lesson=kubernetes');
   // Without a hub, the members have only the relay of tabs to elect a leader.
   await tab.leader();

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { press } from './lib/page.mjs';
@@ -12,6 +12,7 @@ import { Etcdctl } from '../lib/etcdctl.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { HUB_GONE, scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
+import { withoutNode } from '../lib/without-node.mjs';
 
 const NOTICE = '[data-notice=building]';
 const CARGO = `#!/bin/sh
@@ -27,19 +28,9 @@ async function up(stage) {
   const [port] = await freePorts(1);
   const cargo = join(stage.dir, 'cargo');
   writeFileSync(cargo, CARGO, { mode: 0o755 });
-  // `up` needs no Node. These take the place of its programs, and leave a note if they are called.
-  const [bin, called] = [join(stage.dir, 'bin'), join(stage.dir, 'called')];
-  mkdirSync(bin);
-  for (const name of ['node', 'nodejs', 'npm', 'npx', 'esbuild']) {
-    writeFileSync(join(bin, name), `#!/bin/sh\ntouch '${called}'\nexit 1\n`, { mode: 0o755 });
-  }
-  const noNode = {
-    PATH: `${bin}:${process.env.PATH}`,
-    NODE: join(bin, 'node'),
-    NPM: join(bin, 'npm'),
-  };
+  const { env, hasCalledNode } = withoutNode(stage.dir);
   const child = spawn(need('KVORUM_TOOLS'), ['up', '--no-open', `--port=${port}`], {
-    env: { ...process.env, ...noNode, CARGO: cargo },
+    env: { ...env, CARGO: cargo },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const end = () => {
@@ -48,7 +39,7 @@ async function up(stage) {
   };
   return stage.ends({
     end,
-    hasCalledNode: () => existsSync(called),
+    hasCalledNode,
     url: `http://127.0.0.1:${port}`,
     build: (part) => writeFileSync(`${cargo}.${part}`, ''),
     nextLine: () =>
