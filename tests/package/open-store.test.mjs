@@ -162,7 +162,7 @@ test('the error of a full open() has the code that frees it', () =>
     await rewrite(etcd, 5);
   }));
 
-for (const release of ['493af0a9', '8360f6e9', '15f7ac77'])
+for (const release of ['493af0a9', '8360f6e9', '15f7ac77', '5bde41c4'])
   test(`a store of ${release} opens, and takes writes`, async () => {
     const fixture = new URL(`../directories/${release}/stores.tar.gz`, import.meta.url);
     mkdirSync(join(project.dir, release));

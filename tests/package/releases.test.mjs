@@ -1,9 +1,9 @@
-// Programs that follow the manual of 0.5.0 compile with today's types. They are in `releases/COMMIT`,
+// Programs that follow the manual of 0.6.0 compile with today's types. They are in `releases/COMMIT`,
 // and must also compile with the types of that release, which come from git.
 
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { cp, mkdir, readFile, readdir, symlink } from 'node:fs/promises';
+import { cp, mkdir, readdir, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 
 import { project } from './installed.mjs';
 
-const RELEASE = '15f7ac77';
+const RELEASE = '5bde41c4';
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 const MODULES = here('../node_modules');
@@ -47,26 +47,15 @@ test('the programs compile with the types of their release', { skip }, async () 
   await compilePrograms(dir);
 });
 
-test(
-  "each name in the release's reference is exported, or the changelog replaces it",
-  { skip },
-  async () => {
-    const changelog = await readFile(here('../../CHANGELOG.md'), 'utf8');
-    const replaced = /^### Names to replace$(.*?)^#/ms
-      .exec(changelog)[1]
-      .match(/^\|.*?\|/gm)
-      .join();
-    const lines = [];
-    for (const page of String(git('ls-tree', '--name-only', `${RELEASE}:docs/api`)).match(/.+/g)) {
-      const module = page.replace(/\.md$/, '').replaceAll('.', '/');
-      const names = String(git('show', `${RELEASE}:docs/api/${page}`)).match(/(?<=^### )\w+/gm);
-      for (const name of names) {
-        if (replaced.includes(`\`${name}\``)) lines.push('// @ts-expect-error it has no alias');
-        lines.push(`export type { ${name} as Name${lines.length} } from '${module}';`);
-      }
-    }
-    assert.ok(lines.length > 100);
-    await project.write('names.mts', lines.join('\n'));
-    await compile(project.dir, ['names.mts', '--skipLibCheck']);
-  },
-);
+test("each name in the release's reference is still exported", { skip }, async () => {
+  const lines = [];
+  for (const page of String(git('ls-tree', '--name-only', `${RELEASE}:docs/api`)).match(/.+/g)) {
+    const module = page.replace(/\.md$/, '').replaceAll('.', '/');
+    const names = String(git('show', `${RELEASE}:docs/api/${page}`)).match(/(?<=^### )\w+/gm);
+    for (const name of names)
+      lines.push(`export type { ${name} as Name${lines.length} } from '${module}';`);
+  }
+  assert.ok(lines.length > 100);
+  await project.write('names.mts', lines.join('\n'));
+  await compile(project.dir, ['names.mts', '--skipLibCheck']);
+});

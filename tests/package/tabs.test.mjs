@@ -140,14 +140,14 @@ scene(
 );
 
 scene(
-  'tabs with the scripts of 0.5.0 share a directory with new ones',
+  'tabs with the scripts of 0.6.0 share a directory with new ones',
   async (stage) => {
     const site = await Site.start(stage);
     const released = join(site.project.dir, 'released');
     await cp(join(site.project.dir, 'node_modules/kvorum'), released, { recursive: true });
     const archive = [
       'archive',
-      '15f7ac77:worker/package',
+      '5bde41c4:worker/package',
       'browser',
       'client',
       'host',

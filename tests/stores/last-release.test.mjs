@@ -1,4 +1,4 @@
-// Workers and objects of 0.5.0 beside today's, as during a deployment. The release's scripts come from
+// Workers and objects of 0.6.0 beside today's, as during a deployment. The release's scripts come from
 // git's history, and run on today's wasm modules.
 
 import assert from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { sleep, until } from '../lib/until.mjs';
 
-const RELEASE = '15f7ac77';
+const RELEASE = '5bde41c4';
 const LONG = { long: true };
 const TODAY = '/node_modules/kvorum';
 const RELEASED = `${TODAY}/${RELEASE}`;

@@ -66,7 +66,7 @@ scene('the stores of fec41e93 open with all their keys', async (stage) => {
   assert.equal((await stores.client('tenant/ü').get('k')).kvs[0].value, 'v');
 });
 
-for (const release of ['fc59a8ba', '493af0a9', '8360f6e9', '15f7ac77'])
+for (const release of ['fc59a8ba', '493af0a9', '8360f6e9', '15f7ac77', '5bde41c4'])
   scene(
     `the stores of ${release} open with all their keys, and a failed reaction goes on`,
     async (stage) => {

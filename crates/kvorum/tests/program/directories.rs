@@ -130,7 +130,7 @@ async fn a_cluster_of_an_early_version_is_upgraded_member_by_member() {
 
 /// The commits whose fixtures have the directories of a cluster of three. With each, the revision,
 /// compact revision and hash that it has answered.
-const RELEASES: [(&str, [u32; 3]); 8] = [
+const RELEASES: [(&str, [u32; 3]); 9] = [
     ("e0f094e", [414, 200, 2_811_931_912]),
     ("2da540c0", [362, 200, 2_619_846_039]),
     ("3a1c10af", [360, 200, 1_977_114_246]),
@@ -139,6 +139,7 @@ const RELEASES: [(&str, [u32; 3]); 8] = [
     ("493af0a9", [349, 200, 1_375_183_363]),
     ("8360f6e9", [349, 200, 4_282_984_708]),
     ("15f7ac77", [349, 200, 91_291_159]),
+    ("5bde41c4", [349, 200, 2_072_191_197]),
 ];
 
 /// The first of them whose fixtures also have an encrypted archive, and a restored backup.

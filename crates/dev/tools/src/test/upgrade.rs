@@ -12,8 +12,8 @@ use super::{Counts, Outcome, Prepared, attempt};
 use crate::{root, run};
 
 /// The commit of the last release.
-const RELEASE: &str = "15f7ac77";
-const RELEASE_VERSION: &str = "0.5.0";
+const RELEASE: &str = "5bde41c4";
+const RELEASE_VERSION: &str = "0.6.0";
 
 /// The variable that names the program of the last release. If it is not set, that is built.
 const PROGRAM: &str = "KVORUM_RELEASE";

@@ -1,5 +1,6 @@
 // Calls of the hooks and the adapters.
 
+import { json } from 'kvorum';
 import type * as K from 'kvorum';
 import { secondaryStorage } from 'kvorum/better-auth';
 import { rateLimitStore } from 'kvorum/rate-limit';
@@ -9,13 +10,16 @@ import { driver } from 'kvorum/unstorage';
 import { useLive as useLiveInVue } from 'kvorum/vue';
 import { ref } from 'vue';
 
-import { etcd, job } from './index.mjs';
+import { type Job, etcd, job } from './index.mjs';
 
 export function hooks(client: K.Client | null, initial: readonly K.KeyValue[]) {
   useLive(client, 'a')?.[0].value.trim();
   useLive(client, 'a', { prefix: true, initial })[0].value.trim();
   useLive(client, 'a', { as: job, initial: [] })[0].value.to;
   useLive(client, 'a', { bytes: true })?.[0].value.byteLength;
+  useLive<Job>(client, 'a', { as: json })?.[0].value.to;
+  useLiveInVue<Job>(client, 'a', { as: json }).value?.[0].value.to;
+  live<Job>(client, 'a', { as: json, initial: [] }).subscribe(([{ value }]) => value.to);
   useLiveInVue(ref(client), () => 'a').value?.[0].value.trim();
   useLiveInVue(() => client, 'a', { as: job, initial: [] }).value[0].value.to;
   live(client, 'a') satisfies Store<readonly K.KeyValue[] | undefined>;

@@ -31,11 +31,11 @@ export async function opening() {
   await clock.advance(clock.now());
   await leave(await open({
     dir: 'a', name: 'a', join: async () => local.invite({ uses: 1, seconds: 1, votes: true }),
-    offline: true, interactive: true,
+    offline: true, interactive: true, persist: false,
     joining: { signal, onProgress: ({ receivedBytes, totalBytes }) => receivedBytes / totalBytes },
   }));
 
-  const store = await openStore({ dir: 'a', history: '7d', compactWhenFull: false, sidecarWasm });
+  const store = await openStore({ dir: 'a', history: '7d', compactWhenFull: false, threads: false, sidecarWasm });
   new Response((await store.export({ prefix: 'a', signal })).pipeThrough(new CompressionStream('gzip')));
   await restoreStore({ dir: 'b', backup: await store.backup({ signal }), replace: true });
   await deleteDirectory('a');
@@ -83,6 +83,7 @@ export async function bytes(other: Uint8Array) {
   for await (const event of etcd.watch('a', { bytes: true })) new Response(event.value);
   etcd.live('a', { bytes: true }) satisfies K.Live<Uint8Array>;
   (await etcd.get('a', { bytes: true, as: job })) satisfies K.GetResponse<Uint8Array, Job>;
+  await etcd.stm(async (tx) => (await tx.get('a', { bytes: true }))?.byteLength);
   (await etcd.txn({}, { bytes: true })) satisfies K.TxnResponse<Uint8Array>;
 }
 
@@ -90,6 +91,8 @@ export async function values(options: K.GetOptions<never, Job>) {
   (await etcd.put<Job>('a', { to: 'b' }, { as: json })).prevKv?.value.to;
   (await etcd.get<Job>('a', { as: json })).kvs[0].value.to;
   (await etcd.get('a', options)).kvs[0].value.to;
+  // @ts-expect-error a type of values needs the option `as`
+  await etcd.get<Job>('a');
   (await etcd.get('a', { as: number })).kvs[0].value.toFixed();
   (await etcd.delete<Job>('a', { as: json })).prevKvs[0].value.to;
   (await etcd.take<Job>('a', { as: json }))?.to;
@@ -123,6 +126,11 @@ export async function leasesAndLocks() {
   const lock = await etcd.resumeLock('a', (await etcd.acquire('a', { ttl: 5 })).id);
   await etcd.txn({ if: [lock.held] });
   await lock.release();
+  const waiting: K.LockOptions = { signal, ttl: 5, value: 'a' };
+  const attempt: K.LockAttempt<string> = await etcd.tryLock('a', ({ key }) => key, waiting);
+  if (attempt.acquired) attempt.result.trim();
+  await (await etcd.tryAcquire('a', waiting))?.release();
+  (await etcd.holder('a', { signal }))?.value.trim();
   const leadership = await etcd.campaign('a', 'b', { signal });
   await leadership.proclaim('c');
   await leadership.resign();
@@ -132,6 +140,6 @@ export async function leasesAndLocks() {
 
 export function errors(error: unknown) {
   if (!(error instanceof EtcdError)) return undefined;
-  const isKnown = error.code === Code.OutOfRange || error.kind === 'Compacted';
+  const isKnown = error.code === Code.OutOfRange || error.kind === 'Compacted' || error.kind === 'LockLost';
   return [isKnown, error.compactRevision, error.retryAfter, error.reason?.trim(), error.notApplied];
 }

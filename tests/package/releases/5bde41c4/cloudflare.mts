@@ -36,15 +36,19 @@ export async function data(stores: C.Stores) {
   const { revision } = await etcd.archive();
   (await etcd.restoreArchive({ at: revision, during: new Date(), from: 'b' })) satisfies C.Restored;
   (await etcd.destroy())?.archiveError;
+  const forced: C.ReplaceOptions = { force: true };
+  await etcd.restore(new Blob([]), forced);
+  await etcd.restoreArchive(forced);
+  await etcd.destroy(forced);
 }
 
 export async function access(request: Request, stores: C.Stores, assets: Fetcher): Promise<Response[]> {
   const scope = { store: 'a', access: 'write', prefix: 'a/', readPrefix: '', claims: { user: 'a' } } as const;
   const limits = { valueBytes: 1, writesPerSecond: 1, holder: 'a' };
   return [
-    new Response(await signToken('a', { ...scope, ttl: 5, limits })),
+    new Response(await signToken('a', { ...scope, ttl: 5, limits, barePrefix: true })),
     await serveApi(request, stores, { secret: ['a'], socket: { ttl: 5 } }),
-    await serveApi(request, stores, { ...scope, socket: true }),
+    await serveApi(request, stores, { ...scope, socket: true, barePrefix: true }),
     await servePage(request, stores, { store: 'a', access: 'admin', base: '/a/', assets }),
   ];
 }
@@ -52,5 +56,6 @@ export async function access(request: Request, stores: C.Stores, assets: Fetcher
 export async function peers(request: Request, env: Env) {
   await client(env, login).increment(await invite(request, env, { uses: 1, seconds: 1, user: 'a' }));
   for (const [user] of await users(env)) (await removeUser(env, user))[0].name.trim();
+  await removeUser(env, null, { keep: ['a'] });
   return worker.fetch(request, { ...env, MEMBERS: 3, GUESTS: true, HISTORY: '1h', TOKEN: 'a' });
 }
