@@ -27,8 +27,6 @@ pub enum Host {
     Bare,
     /// `kvorum server`.
     Server,
-    /// A server whose hellos are those of release 0.5.0.
-    OldServer,
     /// The web UI.
     Tab,
     /// The web UI with a copy of another cluster.
@@ -44,7 +42,7 @@ impl Host {
     pub(crate) fn prepare(self, node: &mut Node) {
         match self {
             Self::Bare => {}
-            Self::Server | Self::OldServer => node.void_earlier_logins(),
+            Self::Server => node.void_earlier_logins(),
             Self::Tab | Self::Branch => node.link_by_ports(),
             Self::Guest | Self::InteractiveGuest => {
                 node.link_by_ports();
@@ -52,7 +50,6 @@ impl Host {
             }
         }
         match self {
-            Self::OldServer => node.pose_as_old_release(),
             Self::Branch => node.freeze_leases(),
             Self::InteractiveGuest => node.wait_through_outages(),
             _ => {}
@@ -60,7 +57,7 @@ impl Host {
     }
 
     pub(crate) fn is_server(self) -> bool {
-        matches!(self, Self::Server | Self::OldServer)
+        self == Self::Server
     }
 }
 

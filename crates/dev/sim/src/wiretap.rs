@@ -10,7 +10,7 @@ use api::noise::OrderedSession;
 pub(crate) struct Tampering {
     /// Introductions ask for the nonce of no boot.
     pub(crate) forgets_boots: bool,
-    /// Each introduction follows copies of it that seem to come from releases before 0.5.0.
+    /// Each introduction follows copies of it that seem to come from releases before 0.6.0.
     pub(crate) downgrades_members: bool,
     /// Challenges lack all signs of Noise, as if another relay had passed them on without those.
     pub(crate) downgrades_relay: bool,
@@ -50,10 +50,10 @@ impl Tampering {
     }
 }
 
-/// The frames with an introduction, as releases before 0.5.0 send it: with a key, and without.
+/// The frames with an introduction, as releases before 0.6.0 send it: with a key, and without.
 pub(crate) fn old_introductions(route: &Route, hello: Hello) -> [Vec<u8>; 2] {
-    let with_key = Hello { knows_quiet: false, ..hello };
-    let without_key = Hello { key: None, handshake: 0, ..with_key.clone() };
+    let with_key = Hello { knows_quiet: true, drops_copies: false, ..hello };
+    let without_key = Hello { key: None, handshake: 0, knows_quiet: false, ..with_key.clone() };
     [with_key, without_key].map(|hello| {
         Frame::Peer { route: route.clone(), body: &PeerBody::Hello(hello).encode() }.encode()
     })

@@ -8,6 +8,7 @@ use std::time::Duration;
 use api::frame::{ClientKind, CloseCode, Frame, Hello, MemberIdentity, PeerBody, Register, Route};
 use api::identity::{Boot, ClusterId, Incarnation, RaftId};
 use api::limits::FRAME_BYTES;
+use api::member_keys::KeyPair;
 use api::report::Role;
 use futures_util::SinkExt;
 use tokio_tungstenite::connect_async;
@@ -80,16 +81,18 @@ async fn a_bad_frame_closes_only_its_link() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_of_a_release_before_0_5_0_is_told_what_to_do() {
+async fn a_member_of_a_release_before_0_6_0_is_told_what_to_do() {
     let servers = start_three().await;
     let mut socket = peer_socket(&servers[0]).await;
     let me = MemberIdentity { name: "b".into(), ..<_>::default() };
     send(&mut socket, Frame::Present(me.clone()).encode()).await;
-    let body = &PeerBody::Hello(Hello { me, ..<_>::default() }).encode();
+    let key = Some(KeyPair::derive(1, b"b").public());
+    let hello = Hello { me, key, handshake: 1, knows_quiet: true, ..<_>::default() };
+    let body = &PeerBody::Hello(hello).encode();
     let route = Route::Names { from: "b".into(), to: "a".into() };
     send(&mut socket, Frame::Peer { route, body }.encode()).await;
     let (_, reason) = refusal(&mut socket).await;
-    assert!(reason.starts_with("member \"b\" runs a release before 0.5.0: stop all"), "{reason}");
+    assert!(reason.starts_with("member \"b\" runs a release before 0.6.0: upgrade"), "{reason}");
     servers[0].wait_until_printed(&reason).await;
     servers[0].kv().put(put("a", "1")).await.expect("the cluster still serves");
 }

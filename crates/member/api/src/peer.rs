@@ -412,17 +412,16 @@ pub struct Hello {
     /// The key of the sender's directory.
     #[prost(message, optional, tag = "20")]
     pub key: Option<PublicKey>,
-    /// The newest [version](crate::noise::VERSION) of the handshake that the sender knows.
+    /// The newest [version](crate::noise::VERSION) of the handshake that the sender knows. Without
+    /// it, a member of release 0.5.0 begins no handshake, and so cannot be told why it is refused.
     #[prost(uint32, tag = "21")]
     pub handshake: u32,
-    /// Always set: release 0.5.0 sends no [`PeerBody::Fragment`] to a peer without it.
-    #[prost(bool, tag = "22")]
-    pub joins_fragments: bool,
-    /// Always set. No other field tells release 0.5.0 from the earlier ones, which are refused.
+    // The number 22 is reserved.
+    /// Always set: release 0.6.0 refuses a peer without it.
     #[prost(bool, tag = "23")]
     pub knows_quiet: bool,
-    /// Whether the sender, as a leader, answers [`PeerBody::AskForward`] and drops the copies of
-    /// writes. Release 0.5.0 does neither.
+    /// Always set: the sender, as a leader, answers [`PeerBody::AskForward`] and drops the copies of
+    /// writes. No other field tells release 0.6.0 from the earlier ones, which are refused.
     #[prost(bool, tag = "24")]
     pub drops_copies: bool,
 }

@@ -63,7 +63,7 @@ impl Applicant {
 pub(crate) fn rejection(theirs: Option<ClusterId>, ours: Option<ClusterId>) -> Refusal {
     let Some(theirs) = theirs else {
         let reason = "the invitation was revoked, is used up or has expired; ask for a new one. \
-                      To join this cluster, a member needs Kvorum 0.5.0 or later";
+                      To join this cluster, a member needs Kvorum 0.6.0 or later";
         return Refusal::new(CloseCode::Uninvited, reason);
     };
     let reason = match ours == Some(theirs) {

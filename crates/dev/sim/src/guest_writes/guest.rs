@@ -19,9 +19,6 @@ const NAME: &str = "certain_outcome";
 /// The id of the first probe. Clients use lower ids.
 const FIRST_PROBE: u64 = 1 << 48;
 
-/// The usual time limit of a request, and a tick.
-const USUAL_LIMIT_MS: u64 = 7200;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Contact {
     Offline,
@@ -33,7 +30,6 @@ enum Contact {
 pub(super) struct Guest {
     name: String,
     host: Host,
-    servers: Host,
     contact: Contact,
     last_probe: u64,
     /// The time of each write that has no answer, by its id.
@@ -43,11 +39,10 @@ pub(super) struct Guest {
 }
 
 impl Guest {
-    pub(super) fn new(name: &str, host: Host, servers: Host) -> Self {
+    pub(super) fn new(name: &str, host: Host) -> Self {
         Self {
             name: name.into(),
             host,
-            servers,
             contact: Contact::Offline,
             last_probe: FIRST_PROBE,
             pending: BTreeMap::new(),
@@ -100,7 +95,7 @@ impl Guest {
         }
     }
 
-    /// Checks rules 2 and 4 for the answer to a write, and takes the answer to a probe.
+    /// Checks rule 2 for the answer to a write, and takes the answer to a probe.
     pub(super) fn check_answer(
         &mut self,
         Answer { id, result }: &Answer,
@@ -112,11 +107,6 @@ impl Guest {
         }
         let Some(called_at) = self.pending.remove(id) else { return Ok(()) };
         let waited_ms = cluster.now() - called_at;
-        if self.servers == Host::OldServer {
-            return ensure(waited_ms <= USUAL_LIMIT_MS, NAME, || {
-                format!("write #{id} has waited {waited_ms} ms for a leader of 0.5.0")
-            });
-        }
         if *result != Err(Error::Timeout) {
             return Ok(());
         }

@@ -8,7 +8,7 @@ use api::{Error, limits};
 use storage::Crash;
 
 use super::{GUESTS, LARGE_BYTES, Run, Sizes};
-use crate::hosts::{Host, NO_RELAY};
+use crate::hosts::NO_RELAY;
 use crate::invariants::Check;
 use crate::net::{Filter, FrameFault};
 use crate::vopr::Failure;
@@ -82,8 +82,6 @@ impl Run {
             Incident::Cancel => self.silence(guest, 1200, true)?,
             Incident::OneWay => self.impair(guest, ms)?,
             Incident::SlowLine => self.throttle(guest, ms)?,
-            // The time of a pause would count in the check of rule 4.
-            Incident::Pause if self.plan.servers == Host::OldServer => {}
             Incident::Pause => {
                 self.cluster.freeze(guest);
                 self.run(ms)?;

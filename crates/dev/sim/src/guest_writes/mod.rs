@@ -3,10 +3,8 @@
 //! 1. No write applies twice, and none applies after its caller was told that it is not applied.
 //!    The [invariants](crate::invariants) check that.
 //! 2. A write gets a certain outcome once its leader is in reach again, unless a snapshot or its
-//!    member's restart came between, or the leader is of 0.5.0. Without `interactive` it may also
-//!    time out after a minute.
+//!    member's restart came between. Without `interactive` it may also time out after a minute.
 //! 3. A write whose caller has gone is not sent again.
-//! 4. With a leader of 0.5.0, a write times out after the usual time.
 
 mod guest;
 mod incidents;
@@ -55,7 +53,6 @@ enum Sizes {
 struct Plan {
     /// With two voters, a guest gets a vote, and may lead.
     voters: u64,
-    servers: Host,
     sizes: Sizes,
     latency_ms: u64,
     /// The chance that a guest's client writes in a step, in thousandths.
@@ -70,7 +67,6 @@ impl Plan {
         let (drop, double, late) = (rate(), rate(), rate());
         Self {
             voters: 1 + seed % 3,
-            servers: if seed % 8 == 7 { Host::OldServer } else { Host::Server },
             sizes: match seed % 8 {
                 2 | 5 => Sizes::ShortLog,
                 4 => Sizes::SmallQueue,
@@ -129,7 +125,7 @@ impl Run {
         let voters = Vec::from_iter((1..=plan.voters).map(|number| number.to_string()));
         for name in &voters {
             cluster.add(name, name, "default", "token", &voters);
-            cluster.set_host(name, plan.servers);
+            cluster.set_host(name, Host::Server);
         }
         let mut guests = BTreeMap::new();
         for name in GUESTS {
@@ -143,7 +139,7 @@ impl Run {
             cluster.add(name, name, "default", "token", &[name.into()]);
             cluster.set_membership(name, membership);
             cluster.set_host(name, host);
-            guests.insert(name.into(), Guest::new(name, host, plan.servers));
+            guests.insert(name.into(), Guest::new(name, host));
         }
         Self {
             cluster,
@@ -184,8 +180,7 @@ impl Run {
 
     fn invitation(&self) -> Request {
         let key = INVITATION_KEY.to_be_bytes().to_vec().into();
-        let votes = self.plan.servers == Host::Server;
-        let invitation = Invitation { key, uses: 9, votes, ..<_>::default() };
+        let invitation = Invitation { key, uses: 9, votes: true, ..<_>::default() };
         MemberAddRequest { invitation: Some(invitation), ..<_>::default() }.into()
     }
 

@@ -1,4 +1,4 @@
-//! The hellos of releases before 0.5.0. Forged ones must end no session, and a real one must get
+//! The hellos of releases before 0.6.0. Forged ones must end no session, and a real one must get
 //! nothing but the leader's refusal.
 
 use std::collections::BTreeSet;
@@ -61,7 +61,7 @@ impl HostileRelay {
         let conn = self.connect(old);
         self.run(1000)?;
         let refusals = &self.cluster.hub.impostors[&conn].refusals;
-        let explained = refusals.iter().filter(|(_, reason)| reason.contains("before 0.5.0"));
+        let explained = refusals.iter().filter(|(_, reason)| reason.contains("before 0.6.0"));
         let refusers: BTreeSet<&str> = explained.map(|(from, _)| from.as_str()).collect();
         let leads = |name: &&str| {
             self.cluster.is_running(name)

@@ -213,10 +213,6 @@ fn messages_between_members_keep_their_encoding() {
             PeerBody::Declined { term: 1, nonce: 2, sequence: 3, error: Error::MemberNotFound },
         ),
         ("Room", PeerBody::FreeSpace { bytes: 1 }),
-        (
-            "Hello, with fragments",
-            PeerBody::Hello(Hello { joins_fragments: true, ..<_>::default() }),
-        ),
         ("Fragment", PeerBody::Fragment { id: 1, offset: 2, length: 3, bytes }),
         ("Receipt", PeerBody::Receipt { id: 1, missing: 2 }),
         ("Lag", PeerBody::Lag { index: 1, bytes: 2 }),

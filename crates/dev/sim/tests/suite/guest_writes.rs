@@ -12,7 +12,7 @@ fn each_write_of_a_guest_applies_once_and_gets_its_outcome() {
             panic!("{}\nseed {seed}: {failure}", outcome.trace.join("\n"));
         }
         let asks = outcome.trace.iter().any(|line| line.contains("asks for write"));
-        assert_eq!(asks, seed % 8 != 7, "seed {seed}: only a leader of 0.5.0 is not asked");
+        assert!(asks, "seed {seed}: no guest has asked for a write");
         assert!(outcome.stats.answered > 30, "seed {seed}: {:?}", outcome.stats);
         traces.extend(outcome.trace);
     }

@@ -22,7 +22,7 @@ pub struct OrderedSession {
 
 impl OrderedSession {
     /// The bit that is set in each challenge. Without it, a member of release 0.5.0 answers with a
-    /// proof that begins no session.
+    /// proof that no gate takes, and so cannot be told why it is refused.
     pub const CHALLENGE_BIT: u64 = 1 << 63;
 
     /// The most bytes that encryption adds to a frame.

@@ -85,8 +85,8 @@ pub(crate) struct Proposals {
     /// Whether a forwarded write is next when this member, as the leader, alternates between
     /// forwarded writes and its own.
     pub(crate) peers_turn: bool,
-    /// Whether the last leader that was in reach drops the copies of writes.
-    pub(crate) may_repeat: bool,
+    /// Whether this boot has reached a leader. Until then its writes time out as usual.
+    pub(crate) has_reached_leader: bool,
     /// Whether this boot has had a write that it may repeat. From then on the leader has to
     /// deduplicate its writes, so each `Forward` names the [oldest](Self::oldest) one.
     needs_dedup: bool,

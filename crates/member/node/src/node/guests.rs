@@ -44,7 +44,7 @@ impl Node {
     }
 
     /// Lets the writes of a guest wait for their outcome without a time limit, instead of for
-    /// [`REPEAT_MS`](crate::REPEAT_MS). With a leader of 0.5.0 they time out as usual.
+    /// [`REPEAT_MS`](crate::REPEAT_MS).
     pub fn wait_through_outages(&mut self) {
         self.local.waits_through_outages = true;
     }

@@ -113,11 +113,6 @@ impl Node {
         }
     }
 
-    /// Makes this member's hellos those of release 0.5.0, to which guests repeat no write.
-    pub fn pose_as_old_release(&mut self) {
-        self.local.peers.drops_copies = false;
-    }
-
     /// Puts a key without a log entry, as a bug might.
     pub fn corrupt(&mut self, put: &PutRequest) {
         self.state.store.put(put).expect("the put is valid");

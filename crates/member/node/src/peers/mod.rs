@@ -79,8 +79,6 @@ pub(crate) struct Peers {
     pub(crate) noise: Noise,
     /// Whether direct links are [ports](crate::Node::link_by_ports).
     pub(crate) has_ports: bool,
-    /// The flag in this member's hellos. Only the simulator clears it.
-    pub(crate) drops_copies: bool,
     /// The time at which a guest that no leader has greeted begins its next deferred handshake.
     pub(crate) next_greeting_at: Option<Time>,
 }
@@ -111,7 +109,6 @@ impl Peers {
             followed_at,
             noise,
             has_ports: false,
-            drops_copies: true,
             next_greeting_at: None,
         }
     }

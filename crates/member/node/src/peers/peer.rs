@@ -23,8 +23,6 @@ pub(crate) struct Peer {
     pub(crate) shown_name: String,
     /// Whether the peer has reported that it is a permanent member.
     pub(crate) is_permanent: bool,
-    /// See [`Hello::drops_copies`](api::frame::Hello::drops_copies).
-    pub(crate) drops_copies: bool,
     pub(crate) handshakes: LiteMap<Path, Handshake>,
     pub(crate) active: Option<ActivePeer>,
     /// The frame counters by boot. Old entries are removed, because a boot that is older than the

@@ -34,14 +34,12 @@ impl Running {
     pub(super) fn tick_repeats(&mut self, local: &mut Local, state: &Replicated) {
         let leader = reachable_leader(local, &self.raft);
         let proposals = &mut self.waiting.proposals;
-        if let Some(peer) = leader.and_then(|(leader, _)| local.peers.get(leader)) {
-            proposals.may_repeat = peer.drops_copies;
-        }
-        if proposals.may_repeat {
+        proposals.has_reached_leader |= leader.is_some();
+        if proposals.has_reached_leader {
             proposals.extend_deadlines(local.request_deadline(), leader.is_some());
         }
         match (leader, local.offline.clone()) {
-            (Some((leader, term)), _) if proposals.may_repeat => {
+            (Some((leader, term)), _) => {
                 let pause_ms = local.config.timing.read_retry_ms();
                 if let Some(sequence) = proposals.next_question(term, local.now(), pause_ms) {
                     let asked_ms = local.now().since(Time::default());

@@ -54,8 +54,8 @@ impl Impostor {
             level: crate::LEVEL,
             key: pair.as_ref().map(KeyPair::public),
             handshake: noise::VERSION,
-            joins_fragments: true,
             knows_quiet: true,
+            drops_copies: true,
             ..Hello::default()
         };
         let noise = Noise::new(Entropy::seeded(hello.me.boot.nonce), u64::MAX);
@@ -74,9 +74,9 @@ impl Impostor {
         }
     }
 
-    /// Sends the hellos of a release before 0.5.0.
+    /// Sends the hellos of a release before 0.6.0.
     pub fn claim_old_release(&mut self) {
-        self.hello.knows_quiet = false;
+        self.hello.drops_copies = false;
     }
 
     /// Sends members nothing but hellos. They would obey one that has a member's private key.

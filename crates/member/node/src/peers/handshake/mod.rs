@@ -210,9 +210,8 @@ impl Handshaker<'_> {
             backup: self.identity.backup(),
             key: own_key,
             handshake: noise::VERSION,
-            joins_fragments: true,
             knows_quiet: true,
-            drops_copies: self.peers.drops_copies,
+            drops_copies: true,
         };
         let route = route_by_name(self.identity, name);
         let hello = PeerBody::Hello(hello).encode();
@@ -451,7 +450,6 @@ impl Handshaker<'_> {
             peer.shown_name.clone_from(&hello.shown_name);
         }
         peer.is_permanent = hello.is_permanent;
-        peer.drops_copies = hello.drops_copies;
         let accepted = peer.active.as_ref().is_some_and(|active| active.boot == boot);
         let Some(handshake) = peer.handshakes.get_mut(&(boot, link)) else { return Vec::new() };
         let seen = self.identity.known_boot(&name, hello.me.formed.map(|(_, id)| id)).boot;

@@ -1,4 +1,4 @@
-//! Turns away the members of releases before 0.5.0. Their hellos get no answer, so they are never
+//! Turns away the members of releases before 0.6.0. Their hellos get no answer, so they are never
 //! connected, and have nothing by which to judge this member.
 //!
 //! Anybody can write a first hello, or remove a field from one. So such a hello changes no
@@ -10,9 +10,9 @@ use api::member_keys::PublicKey;
 use super::{Action, Handshaker, refusal};
 use crate::config::LinkId;
 
-/// The key that a hello names, unless its sender runs a release before 0.5.0.
+/// The key that a hello names, unless its sender runs a release before 0.6.0.
 pub(super) fn supported_key(hello: &Hello) -> Option<PublicKey> {
-    hello.key.filter(|_| hello.knows_quiet)
+    hello.key.filter(|_| hello.drops_copies)
 }
 
 impl Handshaker<'_> {
@@ -26,8 +26,9 @@ impl Handshaker<'_> {
     ) -> Vec<Action> {
         let name = &hello.me.name;
         let reason = format!(
-            "member {name:?} runs a release before 0.5.0: stop all such members, and start them \
-             with the newest release, or reload their pages. Their data is kept"
+            "member {name:?} runs a release before 0.6.0: upgrade the cluster to 0.6.0 first, or \
+             stop all such members and start them with the newest release, or reload their pages. \
+             Their data is kept"
         );
         let answer = match self.peers.is_direct(link) {
             true if self.peers.is_verified(link) => None,
