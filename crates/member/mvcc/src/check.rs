@@ -50,27 +50,6 @@ pub fn request(request: &Request, allowed: &RequestLimits) -> Result<()> {
     Ok(())
 }
 
-/// Whether a valid request exceeds etcd's default limits, so that older builds would refuse it.
-pub fn is_beyond_defaults(request: &Request) -> bool {
-    let RequestLimits { bytes, txn_ops, .. } = RequestLimits::DEFAULT;
-    let has_many_ops = match request {
-        Request::Txn(txn) => count_ops(txn) > txn_ops,
-        _ => false,
-    };
-    has_many_ops || request_bytes(request) > bytes
-}
-
-/// The number of operations, as `--max-txn-ops` counts them: the longest of `compare`, `success`
-/// and `failure`, plus the count of the largest nested transaction.
-fn count_ops(txn: &TxnRequest) -> usize {
-    let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
-    let nested = ops(txn).map(|op| match op {
-        RequestOp::Txn(txn) => count_ops(txn),
-        _ => 0,
-    });
-    longest + nested.max().unwrap_or(0)
-}
-
 fn permission(permission: Option<&Permission>) -> Result<()> {
     match permission.map(|permission| permission.perm_type) {
         Some(kind) if !PermissionType::is_valid(kind) => Err(unknown_value("a permission", kind)),

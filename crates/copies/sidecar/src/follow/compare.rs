@@ -121,11 +121,7 @@ impl Comparer {
         let mut result = self.compare_with_retries().await;
         match &result {
             Comparison::Different { revision, reason } => {
-                if let Error::Other(Code::FailedPrecondition, text) =
-                    self.stop_serving(*revision, reason).await
-                {
-                    self.member.host.halt(text);
-                }
+                self.stop_serving(*revision, reason).await;
             }
             Comparison::Equal { .. } if differed => {
                 let equal = OutOfBand { differs_at: Some(0), ..<_>::default() };
@@ -305,8 +301,7 @@ impl Comparer {
         self.compare_values(keys, revision).await
     }
 
-    /// Records a difference in the replicated state. Returns the error for the caller, which is
-    /// permanent if members of an older version cannot record it.
+    /// Records a difference in the replicated state. Returns the error for the caller.
     pub(super) async fn stop_serving(&self, revision: i64, reason: &str) -> Error {
         let text = format!(
             "the history of cluster {:x} at {} is not the one that was followed here, at revision \
@@ -317,12 +312,10 @@ impl Comparer {
         );
         tracing::error!("{text}");
         let differs = OutOfBand { differs_at: Some(revision), ..<_>::default() };
-        let recorded = local::propose_out_of_band(&self.member, differs, <_>::default()).await;
+        // If this fails, a later comparison finds the difference again.
+        let _ = local::propose_out_of_band(&self.member, differs, <_>::default()).await;
         self.status.update(|_| {});
-        match recorded {
-            Err(Error::NotCapable) => Error::Other(Code::FailedPrecondition, text),
-            _ => Error::Unavailable(text),
-        }
+        Error::Unavailable(text)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Records which prefix a replica follows. A data directory lacks the history of all other keys, so
 //! its prefix may later become longer, but not shorter.
 
+use api::Result;
 use api::follow::OutOfBand;
-use api::{Error, Result};
 
 use super::local;
 use super::source::Source;
@@ -14,11 +14,7 @@ pub(super) async fn record(source: &Source, member: &Member) -> Result<()> {
         return Ok(());
     }
     let state = OutOfBand { prefix, ..<_>::default() };
-    match local::propose_out_of_band(member, state, <_>::default()).await {
-        // Some members still run a version that cannot record it.
-        Err(Error::NotCapable) => Ok(()),
-        recorded => recorded.map(drop),
-    }
+    local::propose_out_of_band(member, state, <_>::default()).await.map(drop)
 }
 
 /// Waits until the recorded prefix does not include this member's. Returns the reason to stop.

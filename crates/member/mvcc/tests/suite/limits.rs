@@ -334,9 +334,7 @@ fn requests_above_the_defaults_are_detected_exactly() {
     let overhead = check::request_bytes(&put(limits::REQUEST_BYTES)) - limits::REQUEST_BYTES;
     let largest = limits::REQUEST_BYTES - overhead;
     let defaults = RequestLimits::DEFAULT;
-    assert!(!check::is_beyond_defaults(&put(largest)));
     assert_eq!(check::request(&put(largest), &defaults), Ok(()));
-    assert!(check::is_beyond_defaults(&put(largest + 1)));
     assert_eq!(check::request(&put(largest + 1), &defaults), Err(Error::RequestTooLarge));
     assert_eq!(check::request(&put(largest + 1), &RequestLimits::MAX), Ok(()));
 
@@ -346,8 +344,8 @@ fn requests_above_the_defaults_are_detected_exactly() {
         let success = vec![RequestOp::Txn(inner)];
         Request::Txn(TxnRequest { success, ..TxnRequest::default() })
     };
-    assert!(!check::is_beyond_defaults(&puts(TXN_OPS - 1)));
-    assert!(check::is_beyond_defaults(&puts(TXN_OPS)));
+    assert_eq!(check::request(&puts(TXN_OPS - 1), &defaults), Ok(()));
+    assert_eq!(check::request(&puts(TXN_OPS), &defaults), Err(Error::TooManyOps));
     let max_limits = RequestLimits::MAX;
     assert_eq!(check::request(&puts(TXN_OPS_MAX - 1), &max_limits), Ok(()));
     assert_eq!(check::request(&puts(TXN_OPS_MAX), &max_limits), Err(Error::TooManyOps));

@@ -17,7 +17,6 @@ use crate::maintenance::leases::Leases;
 use crate::maintenance::schedule::EXPIRY_BATCH;
 use crate::maintenance::space::disk::DELETED_KEYS_MIN;
 use crate::maintenance::space::{Space, Tombstones};
-use crate::state::level::ORIGINS;
 use crate::state::replicated::Replicated;
 
 /// The bytes of the store's reserve that one deleted key needs. As much again is free in the file.
@@ -133,7 +132,7 @@ pub(super) fn next_overdue(
 /// Tells the peers how many keys this member can delete, if its disk is full. Any of them may admit
 /// a deletion, and this member has to apply it.
 pub(super) fn report(local: &mut Local, state: &Replicated, space: &Space) {
-    let Some(keys) = deletable(local, state, space).filter(|_| state.level >= ORIGINS) else {
+    let Some(keys) = deletable(local, state, space) else {
         return;
     };
     for peer in local.peers.up() {

@@ -13,27 +13,19 @@
 //!  a store above the build's level       keeps the member from starting
 //! ```
 
-use api::cluster::MemberAddRequest;
 use api::session::Request;
 use api::{Message, Result};
-use mvcc::check;
 
 use crate::config::StartError;
 
-/// One predicate for each level from 2 on. It returns whether a request uses an operation or a
-/// field that this level introduced, even inside a transaction. Only append to this list: released
-/// builds rely on its order.
-const ADDED: &[fn(&Request) -> bool] = &[
-    Request::changes_members,
-    |request| matches!(request, Request::MemberAdd(add) if add.invitation.is_some()),
-    needs_level_4,
-    |request| matches!(request, Request::Follow(_)),
-    |request| matches!(request, Request::Follow(part) if part.out_of_band.is_some()),
-    // Level 7 also has origins and checkpoints, which are no requests.
-    |request| matches!(request, Request::Follow(part) if part.slice.is_some()),
-    // Level 8 has the keys of members, and no new request.
-    |_| false,
-];
+/// The level of release 0.6.0. Older builds are refused, so every member knows the requests up to
+/// this level. A cluster may still have a lower one: that of old data, or of a take-over from etcd.
+const OLDEST_BUILD: u32 = 8;
+
+/// One predicate for each level above [`OLDEST_BUILD`]. It returns whether a request uses an
+/// operation or a field that this level introduced, even inside a transaction. Only append to this
+/// list: released builds rely on its order.
+const ADDED: &[fn(&Request) -> bool] = &[];
 
 /// The first level at which members have [keys](api::member_keys).
 pub(crate) const KEYS: u32 = 8;
@@ -41,21 +33,20 @@ pub(crate) const KEYS: u32 = 8;
 /// The first level at which histories have an origin, and members compare their data.
 pub(crate) const ORIGINS: u32 = 7;
 
-/// Whether a request is larger than older builds accept, sets `max_learners`, or is an invitation
-/// that grants a vote.
-fn needs_level_4(request: &Request) -> bool {
-    let votes = |add: &MemberAddRequest| add.invitation.as_ref().is_some_and(|invite| invite.votes);
-    let adds = matches!(request, Request::MemberAdd(add) if add.max_learners > 0 || votes(add));
-    adds || check::is_beyond_defaults(request)
-}
+/// The first level at which members distinguish guests.
+pub(crate) const GUESTS: u32 = 4;
 
 /// The level of this build.
-pub const LEVEL: u32 = 1 + ADDED.len() as u32;
+pub const LEVEL: u32 = OLDEST_BUILD + ADDED.len() as u32;
 
 /// The level that a request needs.
 pub(crate) fn level_of(request: &Request) -> u32 {
-    let added = ADDED.iter().rposition(|holds| holds(request));
-    added.map_or(1, |index| index as u32 + 2)
+    match (ADDED.iter().rposition(|holds| holds(request)), request) {
+        (Some(index), _) => OLDEST_BUILD + 1 + index as u32,
+        // Below this level, a guest would count as a permanent member.
+        (None, Request::MemberAdd(add)) if add.invitation.is_some() => GUESTS,
+        (None, _) => 1,
+    }
 }
 
 /// Validates the cluster's level `agreed` against the build's level `known`, and returns it. An
@@ -97,5 +88,19 @@ impl LevelChange {
     /// Decodes a payload. The level is 0 if the payload is a command.
     pub(crate) fn read(payload: &[u8]) -> Self {
         Self::decode(payload).unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::cluster::{Invitation, MemberAddRequest};
+
+    use super::{GUESTS, level_of};
+
+    #[test]
+    fn a_cluster_of_old_data_adds_members_before_it_invites_guests() {
+        let add = |invitation| MemberAddRequest { invitation, ..<_>::default() }.into();
+        assert_eq!(level_of(&add(None)), 1);
+        assert_eq!(level_of(&add(Some(Invitation::default()))), GUESTS);
     }
 }

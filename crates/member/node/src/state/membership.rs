@@ -73,11 +73,8 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    /// The first level at which members distinguish guests.
-    const GUESTS: u32 = 4;
-
     pub(crate) fn new(cluster: ClusterId, level: u32) -> Self {
-        Self { cluster, has_guests: level >= Self::GUESTS, has_keys: level >= level::KEYS }
+        Self { cluster, has_guests: level >= level::GUESTS, has_keys: level >= level::KEYS }
     }
 
     /// Whether a member is a guest, which may leave at any time: it has joined by an invitation,
