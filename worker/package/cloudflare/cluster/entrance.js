@@ -11,7 +11,7 @@ import { CloseCode, LINK_REST_MS, REST_OFFER } from '../../generated/constants.j
 import { instantiate } from '../../generated/kvorum_tabs.js';
 import module from '../../generated/kvorum_tabs_bg.wasm';
 import { MemberPort } from '../object/consoles.js';
-import { ANSWERS_PINGS, PING, PONG, SILENCE_MS } from './peer-socket.js';
+import { PING, PONG, SILENCE_MS } from './peer-socket.js';
 
 /** @import { Exports } from '../../generated/kvorum_tabs.js' */
 /** @import { Host } from '../../host/host.js' */
@@ -129,11 +129,7 @@ export class Entrance {
     else this.#relay.gateOpened(conn, kind === 'console');
     if (wantsKeepalive) socket.send('');
     this.#limitStrangers();
-    const response = { status: 101, webSocket: theirs };
-    return new Response(
-      null,
-      kind === 'object' ? { ...response, headers: { [ANSWERS_PINGS]: '1' } } : response,
-    );
+    return new Response(null, { status: 101, webSocket: theirs });
   }
 
   /** @param {number} conn @param {unknown} data */

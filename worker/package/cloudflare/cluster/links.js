@@ -2,7 +2,7 @@
 // the one with the smaller name opens. To ask an object for anything starts it; so the other one
 // asks, too.
 
-import { ANSWERS_PINGS, PeerSocket, dial } from './peer-socket.js';
+import { PeerSocket, dial } from './peer-socket.js';
 import { isFromRemoved } from './removal.js';
 import { admitsGuests, listOf, objects } from './variables.js';
 
@@ -49,13 +49,13 @@ export class Links {
     if (!headers.has('Upgrade')) return new Response();
     const [theirs, ours] = Object.values(new WebSocketPair());
     this.#add(headers.get('Kvorum-Peer'), new PeerSocket(ours));
-    return new Response(null, { status: 101, webSocket: theirs, headers: { [ANSWERS_PINGS]: '1' } });
+    return new Response(null, { status: 101, webSocket: theirs });
   }
 
   async #meet(peer, pause, path = PEER_PATH) {
     if (!this.#host.runs) return;
     try {
-      const headers = { 'Kvorum-Peer': this.#name, [ANSWERS_PINGS]: '1' };
+      const headers = { 'Kvorum-Peer': this.#name };
       // Nobody calls an object that is not listed, and it may have missed its removal.
       const listed = objects(this.#env);
       const opens = listed.includes(peer) && (this.#name < peer || !listed.includes(this.#name));

@@ -3,11 +3,6 @@
 
 /// <reference path="../platform.d.ts" />
 
-/**
- * The header of a request for a socket, and of its response. An object of 0.5.0 sends no pings
- * without it.
- */
-export const ANSWERS_PINGS = 'Kvorum-Answers-Pings';
 export const [PING, PONG] = ['ping', 'pong'];
 
 const CHECK_MS = 1000;
