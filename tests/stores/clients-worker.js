@@ -28,8 +28,8 @@ Watches.prototype.requestProgress = function () {
 };
 
 export class Store extends Base {
-  async kvorumCall(caller, path, body) {
-    const answer = await super.kvorumCall(caller, path, body);
+  async kvorumCall(caller, path, ...more) {
+    const answer = await super.kvorumCall(caller, path, ...more);
     if (restartsAfter[0] !== path) return answer;
     restartsAfter.shift();
     await this.ctx.storage.sync();

@@ -20,9 +20,6 @@ const SORT_TARGETS = ['KEY', 'VERSION', 'CREATE', 'MOD', 'VALUE'];
 const RESULTS = ['EQUAL', 'GREATER', 'LESS', 'NOT_EQUAL'];
 const COMPARE_TARGETS = ['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE'];
 
-/** The property under which a read request in JSON also carries its protobuf encoding. */
-export const PROTOBUF = Symbol('protobuf');
-
 export const METHODS = {
   get: { path: '/v3/kv/range', grpc: '/etcdserverpb.KV/Range', write: get },
   put: { path: '/v3/kv/put', grpc: '/etcdserverpb.KV/Put', write: put },
@@ -38,13 +35,10 @@ export const METHODS = {
  */
 export function encode(method, request, takesProtobuf) {
   const { path, grpc, write } = METHODS[method];
-  const isOffer = takesProtobuf === 'offers';
-  if (isOffer ? method === 'get' && request.range_end : takesProtobuf) {
+  if (takesProtobuf === 'ranges' ? method === 'get' && request.range_end : takesProtobuf) {
     const writer = new Writer();
     const isUsual = write(writer, request, 1);
     const message = writer.finish();
-    if (isUsual && isOffer)
-      return { path, message: { ...toJson(request), [PROTOBUF]: message.slice() } };
     if (isUsual) return { path: grpc, message };
   }
   return { path, message: toJson(request) };

@@ -16,9 +16,9 @@ export interface Transport {
 export interface Capabilities {
   /**
    * Whether `call` also takes a path of gRPC with a message in protobuf, and answers in kind. With
-   * `'offers'`, it gets the read of a range in both forms, and answers in either.
+   * `'ranges'`, it does so only for the read of a range.
    */
-  readonly takesProtobuf?: boolean | 'offers';
+  readonly takesProtobuf?: boolean | 'ranges';
   /**
    * Set if the member is a guest, which applies its own timeout to each call. With `hasCopy`, it
    * serves reads while offline.

@@ -2,7 +2,7 @@
 // clients use a WebSocket, because a pending RPC call would keep the object from hibernating.
 
 import { abortable } from '../../client/abortable.js';
-import { PROTOBUF } from '../../client/encode.js';
+import { METHODS } from '../../client/encode.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 import { resultOf, tooLarge, waits } from './calls.js';
@@ -12,13 +12,8 @@ import { resultOf, tooLarge, waits } from './calls.js';
 
 /** @implements {Transport} */
 export class StoreTransport {
-  /**
-   * A read is offered both in protobuf and in JSON, because an object that runs 0.5.0 reads only
-   * the JSON.
-   *
-   * @type {Transport['capabilities']}
-   */
-  capabilities = { isStore: true, order: 'lanes', takesProtobuf: 'offers' };
+  /** @type {Transport['capabilities']} */
+  capabilities = { isStore: true, order: 'lanes', takesProtobuf: 'ranges' };
   #remote;
   /**
    * Each of these ends an open stream.
@@ -36,13 +31,25 @@ export class StoreTransport {
   /** @type {Transport['call']} */
   async call(path, request, signal, user, write) {
     if (waits(path)) return this.#wait(path, request, signal, user);
+    if (request instanceof Uint8Array) return abortable(this.#range(request, user), signal);
     const body = JSON.stringify(request);
     if (body.length > REQUEST_BYTES) throw tooLarge();
     const answered = write?.kind
       ? this.#remote.write(write.kind, 'kvorumCall', [path, body], { user })
-      : this.#remote.call('kvorumCall', [path, body, { range: Object(request)[PROTOBUF] }], user);
-    const answer = answered.then((given) => Object(given).bytes ?? resultOf(given));
-    return abortable(answer, signal);
+      : this.#remote.call('kvorumCall', [path, body], user);
+    return abortable(answered.then(resultOf), signal);
+  }
+
+  /**
+   * @param {Uint8Array} request a read in protobuf
+   * @param {string} [user]
+   */
+  async #range(request, user) {
+    if (request.length > REQUEST_BYTES) throw tooLarge();
+    // Copy the request, because RPC would send all of the buffer that it shares with others.
+    const more = { range: request.slice() };
+    const answer = await this.#remote.call('kvorumCall', [METHODS.get.path, '{}', more], user);
+    return Object(answer).bytes ?? resultOf(answer);
   }
 
   /** @type {Transport['stream']} */
