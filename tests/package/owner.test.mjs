@@ -5,17 +5,20 @@ import assert from 'node:assert/strict';
 import { Project } from '../lib/package.mjs';
 import { scene } from '../lib/scene.mjs';
 
+const OWNER = new URL('../../worker/package/node/owner.js', import.meta.url);
+
 scene('an open that fails or loses keeps no member of its directory', async (stage) => {
   const project = await Project.unpack(stage.dir);
   const printed = await project.run(`
     import assert from 'node:assert/strict';
-    import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+    import { mkdirSync } from 'node:fs';
     import { open } from 'kvorum';
+    import { own } from '${OWNER}';
     const options = { dir: 'data', members: 3, threads: false };
     mkdirSync('data/3', { recursive: true });
-    writeFileSync('data/3/lock-' + process.ppid, '');
-    await assert.rejects(open(options), /3 is in use by process/);
-    rmSync('data/3/lock-' + process.ppid);
+    const release = await own('data/3');
+    await assert.rejects(open(options), /3 is in use here already/);
+    release();
     await assert.rejects(open({ ...options, listen: 'https://127.0.0.1:0' }), /listens at http:/);
     const results = await Promise.allSettled([1, 2].map(() => open({ dir: 'data' })));
     console.log(results.map(({ status }) => status).sort().join());

@@ -7,6 +7,7 @@ import {
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
+import { hasEnded } from '../../../worker/package/node/claims.js';
 import { NodeFiles } from '../../../worker/package/node/files.mjs';
 import { need } from '../../lib/env.mjs';
 import { scene } from '../../lib/scene.mjs';
@@ -49,22 +50,24 @@ scene('a file grows with room behind it, or as far as there is room', async (sta
 });
 
 scene('an owner of a directory counts as gone only if there is no such process', async (stage) => {
-  const dir = join(stage.dir, 'member');
-  const lock = join(dir, 'lock-4000000');
-  mkdirSync(dir);
-  writeFileSync(lock, '');
   const { kill } = process;
   stage.ends({ end: () => { process.kill = kill; } });
   const answers = (error) => { process.kill = () => { throw error; }; };
 
   // As Deno says it without --allow-run.
   answers(new Error('Requires run access'));
-  await assert.rejects(NodeFiles.open(dir), /in use by process 4000000/);
+  assert.ok(!hasEnded(4_000_000));
   answers(Object.assign(new Error('not yours'), { code: 'EPERM' }));
-  await assert.rejects(NodeFiles.open(dir), /in use by process 4000000/);
-  assert.ok(existsSync(lock), 'it is still its owner\'s');
-
+  assert.ok(!hasEnded(4_000_000));
   answers(Object.assign(new Error('none'), { code: 'ESRCH' }));
+  assert.ok(hasEnded(4_000_000));
+});
+
+scene('the PID file of an earlier owner is removed, even if its PID is in use', async (stage) => {
+  const dir = join(stage.dir, 'member');
+  const lock = join(dir, `lock-${process.ppid}`);
+  mkdirSync(dir);
+  writeFileSync(lock, '');
   (await NodeFiles.open(dir)).close();
   assert.ok(!existsSync(lock));
 });

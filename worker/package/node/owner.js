@@ -3,8 +3,8 @@
 //   lock       a file that the owner has locked, as `kvorum server` does. It is never removed.
 //   lock/      instead, if the owner cannot lock files: a folder of claims (`claims.js`). Since it has
 //              the same name, the two kinds of owners exclude each other.
-//   lock-PID   names the owner, for messages, and has a byte. An empty one is that of a release up to
-//              0.3.0, which takes no other lock: while its process lives, the directory is refused.
+//   lock-PID   names the owner, for messages. It has a byte, because release 0.6.0 takes an empty one
+//              for a lock.
 
 import {
   closeSync,
@@ -21,7 +21,7 @@ import { join } from 'node:path';
 import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
 
 import { Code, EtcdError } from '../client/error.js';
-import { hasEnded, tryClaim } from './claims.js';
+import { tryClaim } from './claims.js';
 import { tryLock, whyNoLocks } from './file-lock.js';
 import { NODE_TIMERS } from './timers.js';
 
@@ -47,7 +47,7 @@ export async function own(dir) {
   const unlock = await lock(dir);
   if (!unlock) throw inUse(dir);
   try {
-    const pidFile = excludeOldReleases(dir);
+    const pidFile = writePidFile(dir);
     return () => {
       try {
         rmSync(pidFile, { force: true });
@@ -103,11 +103,11 @@ function removeIfEmpty(folder) {
 }
 
 /**
- * Writes our PID file before it looks for theirs, as they do.
+ * Replaces the PID files of earlier owners with ours, and returns its path.
  * @param {string} dir
  */
-function excludeOldReleases(dir) {
-  if (pidFiles(dir).some(({ isOld, isHere }) => isOld && isHere)) throw inUse(dir);
+function writePidFile(dir) {
+  for (const { path } of pidFiles(dir)) rmSync(path, { force: true });
   const ours = join(dir, `lock-${process.pid}`);
   const fd = openSync(ours, 'w', 0o600);
   try {
@@ -116,16 +116,6 @@ function excludeOldReleases(dir) {
     fsyncSync(fd);
   } finally {
     closeSync(fd);
-  }
-  for (const { path, pid, isOld } of pidFiles(dir)) {
-    if (path === ours) continue;
-    if (isOld && !hasEnded(pid)) {
-      rmSync(ours, { force: true });
-      throw inUseError(
-        `${dir} is in use by process ${pid}, with a release before 0.5.0: stop it. If that is no member, remove ${path}`,
-      );
-    }
-    rmSync(path, { force: true });
   }
   return ours;
 }
@@ -138,7 +128,7 @@ function pidFiles(dir) {
     if (!file) return [];
     // One that is older than this process is from another process with the same PID.
     const isHere = pid === process.pid && file.mtimeMs >= begun();
-    return { path, pid, isHere, isOld: file.size === 0 };
+    return { path, pid, isHere };
   });
 }
 
