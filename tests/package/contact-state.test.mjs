@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { watchContact } from '../../worker/package/client/copy.js';
+import { REAL_TIME } from '../../worker/package/client/time.js';
 import { ContactState } from '../../worker/package/host/contact-state.js';
 
 const HEARTBEAT_BYTES = 1000;
@@ -103,4 +105,16 @@ test('a leader without a quorum keeps its guest only while it sends data', () =>
   contact.onAnswer(contact.probe, false);
   assert.deepEqual(run(contact, 100, DATA_BYTES), []);
   assert.deepEqual(run(contact, 20, HEARTBEAT_BYTES), [15]);
+});
+
+test('a guest in a tab of 0.5.0 is refused, until another tab runs it', () => {
+  let heard;
+  let contact;
+  const transport = { stream: (path, request, listener) => (heard = listener) };
+  watchContact(transport, REAL_TIME, undefined, (shown) => (contact = shown));
+  heard.hear(true);
+  assert.deepEqual([contact.state, contact.end.code], ['offline', 9]);
+  assert.match(contact.end.message, /another tab .* before 0.6.0: reload it/);
+  heard.hear({ state: 'connected' });
+  assert.deepEqual(contact, { state: 'connected' });
 });

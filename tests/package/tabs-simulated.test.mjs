@@ -105,7 +105,7 @@ withTabs('an outdated tab is told to reload', async (life, [a], world) => {
   post({ to: heard[0].from, id: 1, path: '/v3/kv/put', request: { key: btoa('k') } });
   await world.until('the refusal', () => heard.length === 2);
   assert.deepEqual([heard[1].from, heard[1].id, heard[1].code], [heard[0].from, 1, 9]);
-  assert.match(heard[1].answer, /this tab runs a release before 0.5.0.*reload it/);
+  assert.match(heard[1].answer, /this tab runs a release before 0.6.0.*reload it/);
   assert.ifError((await life.run(a, 'put')).error);
 });
 
@@ -117,7 +117,7 @@ withTabs('an outdated owner gets no request', async (life, [a, , owner], world) 
     ({ from, knock }) => isThere && knock && post({ to: from, id: 0 }),
   );
   const { error } = await life.run(a, 'put');
-  assert.match(error.message, /another tab runs a release before 0.5.0.*reload it/);
+  assert.match(error.message, /another tab runs a release before 0.6.0.*reload it/);
   assert.ok(error.unsent);
   isThere = false;
 });

@@ -34,6 +34,19 @@ const MOVE_MS = 5000;
  * @type {unknown[]}
  */
 const FINAL = [Code.Aborted, Code.DataLoss];
+/**
+ * The contact while a tab of 0.5.0 runs the member. Such a tab has the same version of the tabs'
+ * protocol as 0.6.0, but emits no states.
+ *
+ * @type {Contact}
+ */
+const OUTDATED = {
+  state: 'offline',
+  end: {
+    code: Code.FailedPrecondition,
+    message: 'kvorum: another tab runs this guest with a release before 0.6.0: reload it',
+  },
+};
 
 /**
  * Calls `listener` whenever the guest's connection changes, until the signal is aborted. It gets
@@ -64,6 +77,7 @@ export function watchContact(transport, time, signal, listener) {
     if (next.state !== 'connecting' && next.state !== 'catching-up') endMove();
     listener(moveTimer ? { state: 'connected' } : contact, contact);
   };
+  const hear = (/** @type {Contact} */ next) => change(next.state ? next : OUTDATED);
   const lost = (/** @type {any} */ error) => {
     const { code, message } = error;
     if (FINAL.includes(code))
@@ -82,9 +96,7 @@ export function watchContact(transport, time, signal, listener) {
     return time.setPause(open, hasMoved ? 0 : REOPEN_MS).unref?.();
   };
   function open() {
-    // A tab that runs 0.5.0 sends the states only if the request has `hasStates`.
-    if (!signal?.aborted)
-      stream = transport.stream(CONTACT, { hasStates: true }, { hear: change, lost });
+    if (!signal?.aborted) stream = transport.stream(CONTACT, {}, { hear, lost });
   }
   signal?.addEventListener('abort', () => {
     endMove();

@@ -234,7 +234,7 @@ export class SocketTransport {
   #onGreeting(greeting) {
     const { session, user, receiptMs } = greeting;
     if (!receiptMs) {
-      const text = 'kvorum: this store runs a release before 0.5.0: redeploy its Worker';
+      const text = 'kvorum: this store runs a release before 0.6.0: redeploy its Worker';
       const error = new EtcdError(Code.FailedPrecondition, text);
       for (const call of this.#calls.values()) this.#calls.fail(call, error);
       return this.#retry(error);

@@ -56,7 +56,7 @@ export const ALL = '*';
 /** The `id` of a knock and of its ack. Requests count from 1. */
 export const KNOCK = 0;
 export const CLOSED = 'this client is closed';
-/** Tabs with a lower version, or none, run a release before 0.5.0 and are refused. */
+/** The version that 0.6.0 sends and requires. Tabs with a lower one, or none, are refused. */
 export const VERSION = 3;
 
 /**
@@ -70,7 +70,7 @@ export const nameOf = (dir) => `kvorum:${partsOf(dir).join('/')}`;
 export const outdatedError = (tab, dir) =>
   new EtcdError(
     Code.FailedPrecondition,
-    `kvorum: ${tab} tab runs a release before 0.5.0, and cannot share the directory ${dir}: reload it`,
+    `kvorum: ${tab} tab runs a release before 0.6.0, and cannot share the directory ${dir}: reload it`,
     { unsent: true },
   );
 

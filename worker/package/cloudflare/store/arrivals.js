@@ -50,7 +50,7 @@ const OVERTAKEN = {
 };
 const OUTDATED = {
   code: Code.FailedPrecondition,
-  text: 'kvorum: this Worker runs a release before 0.5.0: redeploy it; nothing was written',
+  text: 'kvorum: this Worker runs a release before 0.6.0: redeploy it; nothing was written',
 };
 
 export class Arrivals {

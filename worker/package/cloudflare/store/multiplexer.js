@@ -281,7 +281,7 @@ export class Multiplexer {
     if (!this.#connection.takesPieces) {
       throw new EtcdError(
         Code.FailedPrecondition,
-        'kvorum: this client runs a release before 0.5.0: reload the page, or update the package',
+        'kvorum: this client runs a release before 0.6.0: reload the page, or update the package',
       );
     }
     const { caller } = this.#connection;

@@ -205,7 +205,7 @@ export class Rule {
     if (!caller.claims) {
       throw new EtcdError(
         Code.FailedPrecondition,
-        'kvorum: this store has a rule, and the Worker runs a release before 0.5.0, which passes no claims: redeploy it; nothing was written',
+        'kvorum: this store has a rule, and the Worker runs a release before 0.6.0, which passes no claims: redeploy it; nothing was written',
       );
     }
     const others = new RuleReads();
