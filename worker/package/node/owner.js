@@ -3,8 +3,8 @@
 //   lock       a file that the owner has locked, as `kvorum server` does. It is never removed.
 //   lock/      instead, if the owner cannot lock files: a folder of claims (`claims.js`). Since it has
 //              the same name, the two kinds of owners exclude each other.
-//   lock-PID   names the owner, for messages. It has a byte, because release 0.6.0 takes an empty one
-//              for a lock.
+//   lock-PID   names the owner, for messages. It has a byte, because release 0.6.0 takes an empty
+//              one for a lock.
 
 import {
   closeSync,

@@ -420,8 +420,8 @@ pub struct Hello {
     /// Always set: release 0.6.0 refuses a peer without it.
     #[prost(bool, tag = "23")]
     pub knows_quiet: bool,
-    /// Always set: the sender, as a leader, answers [`PeerBody::AskForward`] and drops the copies of
-    /// writes. No other field tells release 0.6.0 from the earlier ones, which are refused.
+    /// Always set: the sender, as a leader, answers [`PeerBody::AskForward`] and drops the copies
+    /// of writes. No other field tells release 0.6.0 from the earlier ones, which are refused.
     #[prost(bool, tag = "24")]
     pub drops_copies: bool,
 }

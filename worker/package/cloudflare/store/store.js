@@ -130,8 +130,8 @@ export class Store extends DurableObject {
    * @param {Caller} caller
    * @param {string} path
    * @param {string} body
-   * @param {{ range?: Uint8Array } | SequenceNumber} [more] a read in protobuf in place of `body`, or
-   *   the sequence number of a write
+   * @param {{ range?: Uint8Array } | SequenceNumber} [more] a read in protobuf in place of `body`,
+   *   or the sequence number of a write
    */
   kvorumCall(caller, path, body, more = {}) {
     return this.#onTime(caller, mayStartLease(path, body), () => {
