@@ -33,7 +33,7 @@ async function installRelease({ project: { dir } }) {
 }
 
 scene(
-  'a Worker and a store of different releases keep the order of a burst',
+  'a Worker and a store of different releases keep the order of a burst, and read a range',
   async (stage) => {
     const worker = await readFile(new URL('limits-worker.js', import.meta.url), 'utf8');
     const main = worker.replace(
@@ -41,7 +41,8 @@ scene(
       `$& burst(env, name) {
         const etcd = store(env.STORES, name);
         return Promise.all([etcd.put('k', '1'), etcd.delete('k'), etcd.increment('k'), etcd.put('l', '')]);
-      },`,
+      },
+      range: async (env, name) => (await store(env.STORES, name).get('', { prefix: true })).kvs,`,
     );
     const stores = await Stores.start(stage, { main });
     await installRelease(stores);
@@ -53,6 +54,8 @@ scene(
         export { Store } from '${object}/cloudflare/index.js';`;
       await stores.deploy({ files: { 'kvorum/cloudflare': source } });
       assert.equal((await stores.act('burst', 'a'))[2], 1);
+      const keys = (await stores.act('range', 'a')).map(({ key }) => key);
+      assert.deepEqual(keys, ['k', 'l']);
       await stores.act('restoreFrom', 'b', 'a');
       await stores.client('a').destroy();
       assert.equal((await stores.client('a').get('k')).count, 0);
