@@ -5,12 +5,13 @@ use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::RecvTimeoutError;
 
 use tempfile::TempDir;
 
 use super::WAIT;
 use super::server::free_port;
-use super::wait::until_ok_blocking;
+use super::wait::{timed_out, until_ok_blocking};
 
 /// A running etcd with one member. Dropping it kills the process.
 pub(crate) struct Etcd {
@@ -151,11 +152,15 @@ pub(crate) fn lines_of(mut child: Child, count: usize) -> Vec<String> {
             }
         }
     });
-    let lines = (0..count).map_while(|_| receiver.recv_timeout(WAIT / 2).ok()).collect();
+    let mut lines = Vec::new();
+    let end = (0..count).try_for_each(|_| receiver.recv_timeout(WAIT).map(|line| lines.push(line)));
     child.kill().expect("kill the process");
     child.wait().expect("wait for the process");
     drop(receiver);
     reader.join().expect("no panic");
+    if end == Err(RecvTimeoutError::Timeout) {
+        timed_out(format_args!("waiting for {count} lines, after {lines:?}"));
+    }
     lines
 }
 

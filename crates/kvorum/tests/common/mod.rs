@@ -6,6 +6,7 @@ pub(crate) mod cluster;
 pub(crate) mod ctl;
 pub(crate) mod etcd;
 pub(crate) mod mount;
+mod ports;
 pub(crate) mod server;
 pub(crate) mod tab;
 pub(crate) mod wait;
@@ -19,13 +20,12 @@ use futures_util::{SinkExt, StreamExt};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::timeout_at;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 use tonic::transport::Channel;
 
-use self::wait::{until_ok, until_ok_blocking};
+use self::wait::{in_time, until_ok, until_ok_blocking};
 
 /// A generous timeout that only a failing test reaches.
 pub(crate) const WAIT: Duration = Duration::from_secs(60);
@@ -67,6 +67,8 @@ impl Hub {
     /// Kills the hub, and starts it again with the same port and directory.
     pub(crate) async fn kill_and_restart(&mut self) {
         self.kill();
+        // The next start empties the log.
+        check_no_panic("the hub", &printed(self.dir.path()));
         let (child, port) = spawn_ready(self.dir.path(), self.port, self.flags).await;
         (self.child, self.port) = (child, port);
     }
@@ -112,7 +114,7 @@ impl Hub {
         request += "\r\n";
         stream.write_all(request.as_bytes()).await.expect("write");
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("read the response");
+        in_time("the response", stream.read_to_end(&mut answer)).await.expect("read the response");
         String::from_utf8_lossy(&answer).into_owned()
     }
 
@@ -146,6 +148,8 @@ impl Drop for Hub {
         // Ignore errors: the process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        let log = std::fs::read_to_string(self.dir.path().join("stderr"));
+        check_no_panic("the hub", &log.unwrap_or_default());
     }
 }
 
@@ -206,26 +210,40 @@ pub(crate) async fn send(socket: &mut Socket, bytes: Vec<u8>) {
 
 /// Receives the next binary message. The timeout is for the whole wait, because pings keep coming.
 pub(crate) async fn receive(socket: &mut Socket) -> Vec<u8> {
-    let deadline = tokio::time::Instant::now() + WAIT;
-    loop {
-        let next = timeout_at(deadline, socket.next()).await.expect("no timeout");
-        match next.expect("the socket is open").expect("a message") {
-            Message::Binary(bytes) => return bytes.to_vec(),
-            Message::Ping(_) | Message::Pong(_) => {}
-            other => panic!("not a frame: {other:?}"),
+    in_time("a frame", async {
+        loop {
+            match socket.next().await.expect("the socket is open").expect("a message") {
+                Message::Binary(bytes) => return bytes.to_vec(),
+                Message::Ping(_) | Message::Pong(_) => {}
+                other => panic!("not a frame: {other:?}"),
+            }
         }
-    }
+    })
+    .await
 }
 
 /// Skips messages until the WebSocket is closed. Returns the close code and the reason.
 pub(crate) async fn closed(socket: &mut Socket) -> (u16, String) {
-    let deadline = tokio::time::Instant::now() + WAIT;
-    loop {
-        let next = timeout_at(deadline, socket.next()).await.expect("no timeout");
-        match next.expect("a close frame precedes the end of the stream").expect("a message") {
-            Message::Close(Some(close)) => return (close.code.into(), close.reason.to_string()),
-            Message::Close(None) => panic!("the close frame has no code and reason"),
-            _ => {}
+    in_time("a close frame", async {
+        loop {
+            let next = socket.next().await;
+            match next.expect("a close frame precedes the end of the stream").expect("a message") {
+                Message::Close(Some(close)) => {
+                    return (close.code.into(), close.reason.to_string());
+                }
+                Message::Close(None) => panic!("the close frame has no code and reason"),
+                _ => {}
+            }
         }
-    }
+    })
+    .await
+}
+
+/// Fails the test if the log of one of its processes has a panic. If the test is failing already,
+/// prints the panic, which is the likely cause.
+fn check_no_panic(process: &str, log: &str) {
+    let Some(start) = log.find("panicked at") else { return };
+    let lines: Vec<_> = log[start..].lines().take(20).collect();
+    eprintln!("{process} {}", lines.join("\n"));
+    assert!(std::thread::panicking(), "{process} has panicked");
 }

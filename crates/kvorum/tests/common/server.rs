@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use etcd_grpc::etcdserverpb as pb;
@@ -20,8 +19,9 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tonic::transport::Channel;
 
-use super::wait::{until_ok_every, wait_until};
-use super::{WAIT, wait_for_exit};
+pub(crate) use super::ports::free_port;
+use super::wait::{check_deadline, in_time, until_ok_every, wait_until};
+use super::{WAIT, check_no_panic, wait_for_exit};
 
 /// How often a member is asked for its leader. Tests time what follows an election.
 const READY_INTERVAL: Duration = Duration::from_millis(10);
@@ -42,28 +42,10 @@ pub(crate) struct Server {
     env: Vec<(&'static str, String)>,
     /// The file size limit (`ulimit -f`), in blocks of 512 or 1024 bytes depending on the shell.
     pub(crate) file_blocks: Option<u32>,
+    may_panic: bool,
     child: Option<Child>,
     data: PathBuf,
     dir: TempDir,
-}
-
-/// Picks an unused port below the ephemeral range, so that the kernel does not assign it to another
-/// socket while its server is down.
-pub(crate) fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    const FIRST: u32 = 11_000;
-    const COUNT: u32 = 20_000;
-    // Test binaries run in parallel, so each process starts at a different port.
-    let offset = std::process::id().wrapping_mul(101);
-    loop {
-        let next = NEXT.fetch_add(1, Ordering::Relaxed);
-        assert!(next < COUNT, "no free port");
-        let port = FIRST + offset.wrapping_add(next) % COUNT;
-        let port = u16::try_from(port).expect("below 31,000");
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
-    }
 }
 
 /// Configures the members of a new cluster, without starting them.
@@ -84,6 +66,7 @@ pub(crate) fn members(names: &[&str]) -> Vec<Server> {
             leading_args: Vec::new(),
             env: Vec::new(),
             file_blocks: None,
+            may_panic: false,
             child: None,
             data: dir.path().join("data"),
             dir,
@@ -158,6 +141,11 @@ impl Server {
     /// Gives the member timeouts that allow for much work on a busy machine.
     pub(crate) fn with_long_timeouts(self) -> Self {
         self.with(&["--election-timeout", super::LONG_ELECTION_MS])
+    }
+
+    /// Lets the test pass although the member logs a panic, as redb does on some damaged files.
+    pub(crate) fn allow_panics(&mut self) {
+        self.may_panic = true;
     }
 
     /// Runs the member with another program, passing `leading_args` before the server's own.
@@ -300,11 +288,8 @@ impl Server {
 
     /// Sends SIGTERM, and waits for the process to exit.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
-        let mut child = self.child.take().expect("the server is running");
-        let pid = child.id().to_string();
-        let kill = Command::new("kill").args(["-TERM", &pid]).status();
-        assert!(kill.expect("run kill").success());
-        wait_for_exit(&mut child)
+        self.signal("TERM");
+        self.wait_for_exit().0
     }
 
     /// Sends a signal, such as `STOP`.
@@ -316,7 +301,9 @@ impl Server {
 
     /// Waits until the process exits by itself. Returns its status and log.
     pub(crate) fn wait_for_exit(&mut self) -> (ExitStatus, String) {
-        let status = wait_for_exit(&mut self.child.take().expect("the server is running"));
+        // After a timeout, `drop` needs the child to kill it.
+        let status = wait_for_exit(self.child.as_mut().expect("the server is running"));
+        self.child = None;
         (status, self.printed())
     }
 
@@ -371,7 +358,7 @@ impl Server {
         let request = format!("GET {path} HTTP/1.1\r\nConnection: close\r\nHost: {host}\r\n\r\n");
         stream.write_all(request.as_bytes()).await.expect("write");
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("read the response");
+        in_time("the response", stream.read_to_end(&mut answer)).await.expect("read the response");
         String::from_utf8_lossy(&answer).into_owned()
     }
 
@@ -394,6 +381,9 @@ impl Drop for Server {
             // Ignore errors: the process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
+        }
+        if !self.may_panic || std::thread::panicking() {
+            check_no_panic(&format!("the member {}", self.name), &self.printed());
         }
     }
 }
@@ -442,7 +432,7 @@ impl Load {
         // A busy machine may need longer than `WAIT` for all of them, so only a standstill fails.
         let (mut seen, mut seen_at) = (self.count(), started);
         while seen < target {
-            assert!(seen_at.elapsed() < WAIT, "no put succeeds any more");
+            check_deadline(seen_at, WAIT, "no put succeeds any more");
             tokio::time::sleep(Duration::from_millis(2)).await;
             if self.count() > seen {
                 (seen, seen_at) = (self.count(), Instant::now());

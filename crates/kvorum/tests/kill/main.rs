@@ -119,6 +119,10 @@ async fn run_cluster(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistor
     let flags = ["--snapshot-count", "100"];
     let mut servers: Vec<Server> =
         servers.map(|server| callers::lossy(server.with(&flags), syncs)).collect();
+    if syncs != u64::MAX {
+        // raft may panic at a log that has lost what it had acknowledged.
+        servers.iter_mut().for_each(Server::allow_panics);
+    }
     start_all(&mut servers).await;
     let mut callers = Callers::start(&servers, CALLERS, seed);
     let mut random = Random(seed);

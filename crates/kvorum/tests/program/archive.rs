@@ -7,8 +7,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use crate::bucket::{Bucket, SECRET};
 use crate::common::WAIT;
 use crate::common::ctl::{KVORUM, ctl, try_ctl};
-use crate::common::server::{self, Load, Server};
-use crate::common::wait::until_ok;
+use crate::common::server::{self, Server};
+use crate::common::wait::{check_deadline, until_ok};
 
 impl Bucket {
     /// Gives a server the flags and variables to archive into this bucket.
@@ -120,52 +120,6 @@ async fn the_state_before_a_deletion_is_restored_from_a_bucket() {
     let late = archive(&bucket.env(), &["restore", url, "--at", "999", "never"]);
     assert!(text(&late).contains("ends at revision 24"), "{}", text(&late));
     assert!(!first.printed().contains(SECRET));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
-    let mut bucket = Bucket::start(server::free_port());
-    let url = "s3://bucket";
-    let members = server::members(&["a", "b", "c"]).into_iter();
-    let mut servers: Vec<Server> = members.map(|server| bucket.archive(server, url)).collect();
-    server::start_all(&mut servers).await;
-    let load = Load::start(&servers, 8);
-    load.wait_for_puts(200).await;
-    wait_until_archived(&servers.iter().collect::<Vec<_>>()).await;
-    bucket.stop().await;
-    load.wait_for_puts(200).await;
-    let leader = server::leader(&servers).await;
-    servers[leader].kill();
-    load.wait_for_puts(200).await;
-    bucket.listen();
-    let keys = load.stop().await;
-
-    // Keep writing, to check that the archive catches up even under load.
-    let more_load = Load::start(&servers, 8);
-    let alive: Vec<&Server> = servers.iter().filter(|server| server.is_running()).collect();
-    wait_until_archived(&alive).await;
-    for server in servers.iter_mut().filter(|server| server.is_running()) {
-        server.kill();
-    }
-    more_load.stop().await;
-    drop(servers);
-
-    let mut servers = server::members(&["a", "b", "c"]);
-    let mut at = String::from("0s");
-    for server in &mut servers {
-        let data = server.data().display().to_string();
-        let printed =
-            text(&archive(&bucket.env(), &["restore", url, "--at", &at, "--data-dir", &data]));
-        // Restore the other members at the same revision as the first.
-        let revision =
-            printed.strip_prefix("restored revision ").and_then(|rest| rest.split_once(','));
-        at = revision.expect(&printed).0.to_owned();
-        server.start();
-    }
-    for server in &servers {
-        server.ready().await;
-        server::assert_has_keys(server, &keys).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -297,7 +251,7 @@ async fn a_compaction_frees_space_while_changes_are_archived() {
         if bytes < 500_000 {
             break;
         }
-        assert!(started.elapsed() < 3 * WAIT, "the large value is still there: {bytes}");
+        check_deadline(started, 3 * WAIT, format!("the large value is still there: {bytes}"));
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }

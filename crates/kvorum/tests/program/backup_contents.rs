@@ -20,7 +20,7 @@ use tonic::Request;
 use crate::common::WAIT;
 use crate::common::etcd::find_binary;
 use crate::common::server::{self, Server};
-use crate::common::wait::until_ok;
+use crate::common::wait::{check_deadline, until_ok};
 use crate::follow::{replica, wait_until_loaded};
 use crate::from_etcd::{run_by_etcd, run_line};
 
@@ -288,7 +288,7 @@ impl<'a> Client<'a> {
                     drop(kv.txn(self.request(pb::TxnRequest { success, ..<_>::default() })).await);
                 }
             }
-            assert!(started.elapsed() < WAIT, "the changes hang: {}", self.server.printed());
+            check_deadline(started, WAIT, format!("the changes hang: {}", self.server.printed()));
         }
         self.change_users(random).await;
         // A backup of etcd has only what its backend has committed, which it does every 100 ms.

@@ -10,12 +10,11 @@ use futures_util::future::join_all;
 use futures_util::{SinkExt, StreamExt};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::common::WAIT;
 use crate::common::server::{Server, get, put, start_one};
+use crate::common::wait::in_time;
 
 /// The number of watch streams that never send a message, all on one connection.
 const IDLE_STREAMS: usize = 1000;
@@ -31,7 +30,7 @@ async fn send(port: u16, bytes: &[u8], half_close: bool) -> String {
         let _ = stream.shutdown().await;
     }
     let mut answer = Vec::new();
-    let _ = timeout(WAIT, stream.read_to_end(&mut answer)).await.expect("no timeout");
+    let _ = in_time("the end of the response", stream.read_to_end(&mut answer)).await;
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -58,7 +57,7 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
     let other = tokio::spawn(async move {
         let mut count = 0;
         while !stopped.load(Ordering::Relaxed) {
-            timeout(WAIT, kv.put(put("a", "1"))).await.expect("no timeout").expect("put");
+            in_time("the put", kv.put(put("a", "1"))).await.expect("put");
             count += 1;
         }
         count
@@ -123,7 +122,7 @@ async fn only_the_sender_of_bad_input_gets_an_error() {
             let _ = socket.send(Message::binary(bytes.to_vec())).await;
         }
         let closed = async { while socket.next().await.is_some_and(|message| message.is_ok()) {} };
-        timeout(WAIT, closed).await.unwrap_or_else(|_| panic!("{url} keeps the socket open"));
+        in_time(&format!("{url} to close the socket"), closed).await;
     }
 
     stop.store(true, Ordering::Relaxed);

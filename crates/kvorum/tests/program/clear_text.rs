@@ -6,13 +6,11 @@ use std::process::Stdio;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::process::Command;
-use tokio::time::timeout;
 
-use crate::common::WAIT;
 use crate::common::ctl::{KVORUM, ctl_at};
 use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, members, put, start_one};
-use crate::common::wait::until_ok_blocking;
+use crate::common::wait::{in_time, until_ok_blocking};
 
 /// The first byte of a TLS handshake.
 const HANDSHAKE: u8 = 0x16;
@@ -51,7 +49,7 @@ async fn speaks_tls(program: &Path, dir: &Path, line: &str) -> Option<bool> {
         };
         Some(stream.read_u8().await.ok()? == HANDSHAKE)
     };
-    timeout(WAIT, first_byte).await.unwrap_or_else(|_| panic!("no connection: {line}"))
+    in_time(&format!("a connection of {line}"), first_byte).await
 }
 
 /// A directory with the certificate `ca.pem` and its key `ca.key`.

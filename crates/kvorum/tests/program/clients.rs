@@ -8,10 +8,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use crate::common::WAIT;
 use crate::common::etcd::run;
 use crate::common::server::{get, joiner, put, start_one, start_three};
-use crate::common::wait::eventually;
+use crate::common::wait::{eventually, in_time};
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -52,10 +51,7 @@ async fn any_authority_is_accepted() {
             socket.write_all(&call.concat()).await.expect("write");
             loop {
                 let mut head = [0; 9];
-                timeout(WAIT, socket.read_exact(&mut head))
-                    .await
-                    .expect("an answer")
-                    .expect("read");
+                in_time("a frame", socket.read_exact(&mut head)).await.expect("read");
                 let mut payload = vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))];
                 socket.read_exact(&mut payload).await.expect("read");
                 assert!(![RST_STREAM, GOAWAY].contains(&head[3]), "{authority}: stream {stream}");

@@ -1,7 +1,7 @@
 //! Calls etcd's gRPC API at a hub, which forwards the calls to three members in the test process.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use api::frame::{ClientKind, Frame, Register};
 use api::session::ClientMessage;
@@ -19,7 +19,7 @@ use tonic::{Code, Streaming};
 
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{get, put};
-use crate::common::wait::until_ok;
+use crate::common::wait::{in_time, until_ok};
 use crate::common::{Hub, send, tab};
 
 struct Watch {
@@ -45,8 +45,8 @@ impl Watch {
     }
 
     async fn next(&mut self) -> pb::WatchResponse {
-        let next = tokio::time::timeout(Duration::from_secs(10), self.answers.message());
-        next.await.expect("no timeout").expect("no error").expect("an answer")
+        let next = in_time("an answer of the watch", self.answers.message());
+        next.await.expect("no error").expect("an answer")
     }
 }
 
@@ -285,15 +285,8 @@ async fn a_lost_leader_is_replaced_and_rejoins() {
     let cluster = cluster::behind(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     kv.put(put("a", "1")).await.expect("put");
-    let started = Instant::now();
     let lost = cluster.crash("leader").await.expect("crash");
-    loop {
-        match kv.put(put("a", "2")).await {
-            Ok(_) => break,
-            Err(error) => assert!(started.elapsed() < crate::common::WAIT, "{error}"),
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    until_ok(async || kv.put(put("a", "2")).await).await;
     cluster.restart(&lost).await.expect("restart");
     let read = kv.range(get("a")).await.expect("range").into_inner();
     assert_eq!(read.kvs[0].value, "2");

@@ -7,11 +7,11 @@ use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
+use crate::common::Hub;
 use crate::common::server::{Server, members, put, start_one};
-use crate::common::wait::eventually;
-use crate::common::{Hub, WAIT};
+use crate::common::wait::{eventually, in_time};
 
 /// The types of HTTP/2 frames.
 const DATA: u8 = 0;
@@ -64,7 +64,7 @@ impl Http2 {
     /// Whether a frame of this type arrives for this stream before the connection ends.
     async fn receives(&mut self, kind: u8, stream: u32) -> bool {
         let mut head = [0; 9];
-        while timeout(WAIT, self.0.read_exact(&mut head)).await.expect("no timeout").is_ok() {
+        while in_time("a frame", self.0.read_exact(&mut head)).await.is_ok() {
             let mut payload = vec![0; u32::from_be_bytes([0, head[0], head[1], head[2]]) as usize];
             self.0.read_exact(&mut payload).await.expect("a whole frame");
             if head[3] == GOAWAY || (head[3] == kind && head[5..] == stream.to_be_bytes()) {
@@ -80,7 +80,7 @@ async fn is_served(stream: &mut TcpStream) -> bool {
     let request = b"HEAD /version HTTP/1.1\r\nHost: localhost\r\n\r\n";
     let mut answer = [0; 4096];
     stream.write_all(request).await.is_ok()
-        && timeout(WAIT, stream.read(&mut answer)).await.expect("no timeout").is_ok_and(|n| n > 0)
+        && in_time("the response", stream.read(&mut answer)).await.is_ok_and(|n| n > 0)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -102,8 +102,7 @@ async fn only_a_public_hub_closes_idle_connections() {
     sleep(Duration::from_millis(500)).await;
     let mut closed = TcpStream::connect(hub.address()).await.expect("connect");
     assert!(is_served(&mut closed).await);
-    let end = timeout(WAIT, closed.read_to_end(&mut Vec::new())).await.map(drop);
-    assert!(end.is_ok(), "the hub keeps an idle connection");
+    let _ = in_time("the end of the idle connection", closed.read_to_end(&mut Vec::new())).await;
     assert!(is_served(&mut kept).await);
     let mut head = [0; 4096];
     let read = http2.0.try_read(&mut head).unwrap_or(0);

@@ -17,7 +17,8 @@ use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::common::server::{Server, put, start_one};
-use crate::common::{Hub, Socket, WAIT, receive, send};
+use crate::common::wait::in_time;
+use crate::common::{Hub, Socket, receive, send};
 
 const MIB: usize = 1024 * 1024;
 
@@ -47,7 +48,7 @@ pub(crate) async fn dropped_as_slow(socket: &mut Socket) {
             }
         }
     };
-    timeout(WAIT, read).await.expect("the relay ends the link");
+    in_time("the end of the link", read).await;
 }
 
 fn request_frame(session: u64, request: Request) -> Vec<u8> {

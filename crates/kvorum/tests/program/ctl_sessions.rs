@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use tempfile::NamedTempFile;
-use tokio::time::timeout;
 
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::ctl::{KVORUM, ctl_as};
 use crate::common::server::{Server, get, members, put, start_one};
-use crate::common::wait::eventually;
+use crate::common::wait::{eventually, within};
 use crate::common::wait_for_exit;
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
@@ -158,7 +157,7 @@ async fn a_frozen_endpoint_is_passed_over() {
     cluster.freeze(&follower).await.expect("freeze");
     run_line(KVORUM.as_ref(), &endpoints, "put k 2");
     // The proxy's keepalive would notice it only after 16 s.
-    let read = timeout(Duration::from_secs(12), kv.range(get("k"))).await.expect("no timeout");
+    let read = within(Duration::from_secs(12), "the read", kv.range(get("k"))).await;
     assert_eq!(read.expect("range").get_ref().kvs[0].value, "2");
     kv.put(put("k", "3")).await.expect("put");
 }

@@ -19,7 +19,7 @@ use crate::backup_contents::{backup_of, restore_to, row};
 use crate::common::WAIT;
 use crate::common::mount::Mount;
 use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
-use crate::common::wait::{eventually, until_ok_every, wait_until};
+use crate::common::wait::{check_deadline, eventually, until_ok_every, wait_until};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 const RAISED: &str = "alarm NOSPACE raised for member";
@@ -442,6 +442,7 @@ async fn flushed_cluster(names: &[&str]) -> (Vec<Server>, Vec<String>) {
     let is_flushed = async || fs::metadata(&store).is_ok_and(|meta| meta.len() >= 500_000);
     eventually("a flush to the store's file", is_flushed).await;
     assert_eq!(last.terminate().code(), Some(0));
+    last.allow_panics();
     (servers, keys)
 }
 
@@ -588,11 +589,8 @@ async fn read_until_damage_is_reported(server: &mut Server, keys: &[String]) -> 
             let (_, printed) = server.wait_for_exit();
             return Some(printed[before..].to_owned());
         }
-        assert!(
-            started.elapsed() < WAIT,
-            "neither all keys nor a report of damage: {}",
-            &server.printed()[before..]
-        );
+        let log = &server.printed()[before..];
+        check_deadline(started, WAIT, format!("neither all keys nor a report of damage: {log}"));
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

@@ -8,7 +8,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::common::ctl::ctl;
 use crate::common::etcd::{Etcd, find_binary};
-use crate::common::wait::wait_until;
+use crate::common::wait::{in_time, timed_out, wait_until};
 use crate::common::{Hub, Socket, WAIT, server, tab};
 
 /// An answer that is read line by line.
@@ -21,8 +21,7 @@ impl Answer {
     /// The next line with JSON; `None` at the end of the answer.
     async fn next(&mut self) -> Option<Value> {
         loop {
-            let line =
-                tokio::time::timeout(WAIT, self.lines.next_line()).await.expect("no timeout");
+            let line = in_time("a line", self.lines.next_line()).await;
             let line = line.expect("receive")?;
             // Skip the headers and the chunk sizes.
             if line.starts_with('{') {
@@ -363,7 +362,8 @@ async fn socket(address: &str, path: &str) -> Socket {
 pub(crate) async fn next(socket: &mut Socket) -> Option<Value> {
     let deadline = tokio::time::Instant::now() + WAIT;
     loop {
-        let next = tokio::time::timeout_at(deadline, socket.next()).await.expect("no timeout");
+        let next = tokio::time::timeout_at(deadline, socket.next()).await;
+        let next = next.unwrap_or_else(|_| timed_out("waiting for a message"));
         match next?.expect("the connection is open") {
             Message::Text(text) => return Some(serde_json::from_str(&text).expect("JSON")),
             Message::Close(_) => return None,

@@ -6,7 +6,6 @@ use std::time::Duration;
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use etcd_grpc::etcdserverpb::watch_client::WatchClient;
-use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::transport::Channel;
 
@@ -14,7 +13,7 @@ use crate::common::WAIT;
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::etcd::{Etcd, find_binary, run};
 use crate::common::server::{get, put, start_one, start_three};
-use crate::common::wait::eventually;
+use crate::common::wait::{eventually, in_time};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 
@@ -31,7 +30,7 @@ pub(crate) async fn watch(channel: &Channel, create: pb::WatchCreateRequest) -> 
 }
 
 pub(crate) async fn next(stream: &mut Stream) -> pb::WatchResponse {
-    let answer = timeout(WAIT, stream.1.message()).await.expect("no timeout");
+    let answer = in_time("a message of the stream", stream.1.message()).await;
     answer.expect("receive").expect("the stream is open")
 }
 

@@ -6,16 +6,16 @@ use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use etcd_grpc::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_grpc::etcdserverpb::watch_client::WatchClient;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_stream::StreamExt;
 use tonic::transport::Channel;
 use tonic::{Code, IntoStreamingRequest, Request, Status, Streaming};
 
 use crate::cluster::crash_followers;
+use crate::common::Hub;
 use crate::common::cluster::{self, Clients as _};
 use crate::common::server::{get, put};
-use crate::common::wait::{until_ok, until_ok_every};
-use crate::common::{Hub, WAIT};
+use crate::common::wait::{in_time, until_ok, until_ok_every};
 
 type Answers = Streaming<pb::WatchResponse>;
 
@@ -49,7 +49,7 @@ async fn watch(channel: &Channel, requires_leader: bool) -> Result<Answers, Stat
 }
 
 async fn next(answers: &mut Answers) -> Result<pb::WatchResponse, Status> {
-    let next = timeout(WAIT, answers.message()).await.expect("no timeout");
+    let next = in_time("a message of the stream", answers.message()).await;
     Ok(next?.expect("the stream ends only with an error"))
 }
 

@@ -7,12 +7,12 @@ use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::auth_client::AuthClient;
 use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
 use etcd_grpc::etcdserverpb::watch_client::WatchClient;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::{Code, Request, Status};
 
 use crate::common::WAIT;
 use crate::common::server::{get, joiner, leader, members, put, start_all, start_one};
-use crate::common::wait::{eventually, until_ok};
+use crate::common::wait::{eventually, in_time, until_ok, within};
 
 const MIB: usize = 1024 * 1024;
 
@@ -52,7 +52,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
     let value = "v".repeat(10 * MIB - 100);
     // Retry, because large requests are rejected until all members have announced their support.
     until_capable(async || kv.put(put("k", &value)).await).await;
-    let received = timeout(WAIT, events.message()).await.expect("no timeout").expect("receive");
+    let received = in_time("a message of the stream", events.message()).await.expect("receive");
     assert_eq!(received.expect("a message").events[0].kv.value.len(), value.len());
 
     let too_large = (Code::InvalidArgument, "etcdserver: request is too large".to_owned());
@@ -80,7 +80,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(3 * WAIT, caught_up).await.expect("the member catches up");
+    within(3 * WAIT, "the member to catch up", caught_up).await;
     let read = until_ok(async || reader.range(get("k9")).await).await.into_inner();
     assert_eq!(read.kvs[0].value.len(), value.len());
 }

@@ -14,10 +14,9 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tonic::transport::Channel;
 
-use crate::common::WAIT;
 use crate::common::cluster::{self, Clients as _};
 use crate::common::server;
-use crate::common::wait::eventually;
+use crate::common::wait::{eventually, in_time};
 use crate::from_etcd::run_line;
 use crate::routes::transport::http;
 
@@ -89,7 +88,7 @@ async fn a_lock_outlives_the_member_that_served_it() {
     let mut waiting = tokio::spawn(async move { client.lock(lock(second)).await });
     assert!(timeout(BLOCKED_FOR, &mut waiting).await.is_err(), "must still block");
     locks(cluster.channel("m1")).unlock(UnlockRequest { key: held.key }).await.expect("unlock");
-    let held = timeout(WAIT, waiting).await.expect("the lock is released").expect("no panic");
+    let held = in_time("the waiting call", waiting).await.expect("no panic");
     assert_eq!(held.expect("the lock is released").into_inner().key, format!("l/{second:x}"));
 }
 
@@ -108,7 +107,7 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
     let mut observed =
         elections(server.channel()).observe(name()).await.expect("a stream").into_inner();
     let mut next = async || {
-        let received = timeout(WAIT, observed.message()).await.expect("no timeout");
+        let received = in_time("an observed leader", observed.message()).await;
         let kv = received.expect("the stream is open").expect("a response").kv.expect("a leader");
         String::from_utf8_lossy(&kv.value).into_owned()
     };
@@ -124,7 +123,7 @@ async fn after_a_leader_resigns_the_next_candidate_leads() {
     elections(server.channel()).proclaim(proclaim.clone()).await.expect("proclaim");
     assert_eq!(next().await, "uno");
     elections(server.channel()).resign(election::ResignRequest { leader }).await.expect("resign");
-    timeout(WAIT, waiting).await.expect("no timeout").expect("no panic").expect("campaign");
+    in_time("the waiting call", waiting).await.expect("no panic").expect("campaign");
     assert_eq!(next().await, "two");
     let error = elections(server.channel()).proclaim(proclaim).await.expect_err("not the leader");
     assert_eq!(error.message(), "election: not leader");
@@ -139,14 +138,14 @@ async fn an_observer_gets_each_of_many_proclamations_with_its_own_revision() {
     let leader = client.clone().campaign(campaign).await.expect("campaign").into_inner().leader;
     let name = election::LeaderRequest { name: "e".into() };
     let mut observed = client.clone().observe(name).await.expect("a stream").into_inner();
-    timeout(WAIT, observed.message()).await.expect("no timeout").expect("the first value");
+    in_time("an observed leader", observed.message()).await.expect("the first value");
     for value in 0..VALUES {
         let (mut client, leader) = (client.clone(), leader.clone());
         let proclaim = election::ProclaimRequest { leader, value: value.to_string().into() };
         tokio::spawn(async move { client.proclaim(proclaim).await });
     }
     for _ in 0..VALUES {
-        let received = timeout(WAIT, observed.message()).await.expect("no timeout");
+        let received = in_time("an observed leader", observed.message()).await;
         let response = received.expect("the stream is open").expect("a response");
         assert_eq!(response.header.revision, response.kv.expect("a leader").mod_revision);
     }
@@ -169,7 +168,7 @@ async fn the_waiters_of_a_lock_share_one_watch_and_take_turns() {
     for waiter in waiters {
         assert!(!waiter.is_finished(), "two callers have the lock");
         locks(server.channel()).unlock(UnlockRequest { key }).await.expect("unlock");
-        let held = timeout(WAIT, waiter).await.expect("no timeout").expect("no panic");
+        let held = in_time("the lock", waiter).await.expect("no panic");
         key = held.expect("lock").into_inner().key;
     }
     let metric = async |name| server.metric(&format!("etcd_debugging_mvcc_{name}_total")).await;

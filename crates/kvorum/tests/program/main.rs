@@ -39,6 +39,7 @@ mod histories;
 mod hub;
 mod hub_clients;
 mod joining;
+mod killed;
 mod kubectl;
 mod leader;
 mod library;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::WAIT;
 use crate::common::server::free_port;
+use crate::common::wait::check_deadline;
 
 const PAGE: &str = include_str!("../../../../docs/failures.md");
 
@@ -87,10 +88,12 @@ pub(crate) fn run_script(mut script: String) {
         .stdout(Stdio::null())
         .stderr(fs::File::create(&log).expect("create a file"));
     let (mut shell, started) = (Shell(bash.spawn().expect("run bash")), Instant::now());
-    while shell.0.try_wait().expect("poll the shell").is_none() && started.elapsed() < 4 * WAIT {
+    let printed = || fs::read_to_string(&log).unwrap_or_default();
+    while shell.0.try_wait().expect("poll the shell").is_none() {
+        check_deadline(started, 4 * WAIT, format!("the script does not end: {}", printed()));
         std::thread::sleep(Duration::from_millis(50));
     }
-    assert!(dir.path().join("done").exists(), "{}", fs::read_to_string(&log).unwrap_or_default());
+    assert!(dir.path().join("done").exists(), "{}", printed());
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{
     Load, Server, assert_has_keys, copy_dir, get, leader, members, put, start_one, start_three,
 };
-use crate::common::wait::{until_ok, wait_until};
+use crate::common::wait::{timed_out, until_ok, wait_until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_share_syncs() {
@@ -33,40 +33,6 @@ async fn writes_share_syncs() {
     let keys = load.stop().await;
     assert!(syncs * 4 < puts, "{syncs} syncs for {puts} puts");
     assert_has_keys(&server, &keys).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
-    let mut servers = start_three().await;
-    let load = Load::start(&servers, 8);
-    load.wait_for_puts(200).await;
-    let lost = leader(&servers).await;
-    servers[lost].kill();
-    // The old leader may have acknowledged a few more puts, but so many need a new one.
-    load.wait_for_puts(200).await;
-    servers[lost].start();
-    load.wait_for_puts(200).await;
-    servers[lost].ready().await;
-    let keys = load.stop().await;
-    for server in &servers {
-        assert_has_keys(server, &keys).await;
-    }
-    wait_until_caught_up(&servers).await;
-}
-
-/// Waits until all members have applied the same entries.
-async fn wait_until_caught_up(servers: &[Server]) {
-    until_ok(async || {
-        let mut applied = Vec::new();
-        for server in servers {
-            applied.push(server.status().await.expect("a status").raft_applied_index);
-        }
-        match applied.iter().all(|index| *index == applied[0]) {
-            true => Ok(()),
-            false => Err(format!("{applied:?}")),
-        }
-    })
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -381,6 +347,9 @@ async fn systemd_is_notified_when_a_member_is_ready() {
     let mut server = server.with_env("NOTIFY_SOCKET", format!("@{name}"));
     server.start();
     let mut received = [0; 64];
-    let length = socket.recv(&mut received).expect("a notification");
+    let length = socket.recv(&mut received).unwrap_or_else(|error| match error.kind() {
+        std::io::ErrorKind::WouldBlock => timed_out("waiting for the notification"),
+        _ => panic!("{error}"),
+    });
     assert_eq!(&received[..length], b"READY=1");
 }

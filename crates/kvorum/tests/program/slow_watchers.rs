@@ -3,15 +3,14 @@
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use etcd_grpc::etcdserverpb::watch_client::WatchClient;
-use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
+use crate::common::Hub;
 use crate::common::server::{put, start_one};
 use crate::common::tab;
-use crate::common::wait::eventually;
-use crate::common::{Hub, WAIT};
+use crate::common::wait::{eventually, in_time};
 use crate::scripts::Proxy;
 
 /// Far more bytes than the queues and windows on the way hold.
@@ -32,7 +31,7 @@ async fn watch(channel: Channel) -> Streaming<pb::WatchResponse> {
 async fn read(mut answers: Streaming<pb::WatchResponse>) -> i64 {
     let mut version = 0;
     while version < PUTS {
-        let response = timeout(WAIT, answers.message()).await.expect("no timeout");
+        let response = in_time("a message of the stream", answers.message()).await;
         let response = response.expect("the stream has no error").expect("the stream is open");
         if response.canceled {
             return response.compact_revision;

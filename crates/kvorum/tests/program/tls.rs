@@ -3,14 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer,
     KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams, SerialNumber,
 };
 
-use crate::common::WAIT;
 use crate::common::etcd::{CommandOutput, find_binary};
 use crate::common::server::{Server, free_port, members, start_all};
 use crate::common::wait::until_ok_blocking;
@@ -289,9 +288,8 @@ async fn problems_with_certificates_are_reported_at_the_start() {
         let url = format!("--listen-client-urls=https://127.0.0.1:{}", server.client);
         let mut server = server.with(&[&url]).with(&flags);
         server.start();
-        let started = Instant::now();
         let (status, printed) = server.wait_for_exit();
-        assert!(started.elapsed() < WAIT && status.code() == Some(1), "{flags:?}");
+        assert_eq!(status.code(), Some(1), "{flags:?}");
         assert!(printed.contains(message), "{flags:?}: {printed}");
     }
 }

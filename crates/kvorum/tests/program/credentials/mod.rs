@@ -30,7 +30,7 @@ use crate::common::WAIT;
 use crate::common::ctl::KVORUM;
 use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, get};
-use crate::common::wait::wait_until;
+use crate::common::wait::{in_time, wait_until};
 
 const SKIP_FLAG: &str = "--peer-skip-client-san-verification";
 
@@ -65,7 +65,7 @@ async fn a_lease_stays_alive_when_its_token_ends() {
     let mut ctl = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().expect("start ctl");
     let mut lines = BufReader::new(ctl.stdout.take().expect("the stream is piped")).lines();
     for role in ["first", "second"] {
-        let line = timeout(WAIT, lines.next_line()).await.expect("a line in time");
+        let line = in_time("a line", lines.next_line()).await;
         assert!(line.expect("read").expect("ctl still runs").contains("keepalived"));
         let role = format!(r#"{{"name":"{role}"}}"#);
         member.post("auth/role/add", &role, &root).await.expect("add a role");
@@ -205,7 +205,7 @@ impl Member {
         // Rarely, a call gets no answer when its connection is refused while the call begins.
         match timeout(WAIT, self.read_once(chain)).await {
             Ok(answer) => answer,
-            Err(_) => timeout(WAIT, self.read_once(chain)).await.expect("an answer in time"),
+            Err(_) => in_time("an answer", self.read_once(chain)).await,
         }
     }
 
@@ -270,7 +270,7 @@ async fn serve_to_ctl(is_etcd: bool, chain: &Chain) -> Result<(), String> {
         .with_no_client_auth()
         .with_cert_resolver(identity(chain));
     config.alpn_protocols = vec![b"h2".into()];
-    let (stream, _) = timeout(WAIT, listener.accept()).await.expect("a client").expect("accept");
+    let (stream, _) = in_time("a client", listener.accept()).await.expect("accept");
     TlsAcceptor::from(Arc::new(config)).accept(stream).await.map(drop).map_err(text)
 }
 
@@ -292,7 +292,7 @@ async fn exchange(
     stream.write_all(request.as_bytes()).await.map_err(text)?;
     let (mut lines, mut is_body) = (BufReader::new(stream).lines(), false);
     loop {
-        let line = timeout(WAIT, lines.next_line()).await.expect("an answer in time");
+        let line = in_time("a line", lines.next_line()).await;
         let line = line.map_err(text)?.ok_or("the connection has ended")?;
         if is_body {
             return serde_json::from_str(&line).map_err(|_| line);

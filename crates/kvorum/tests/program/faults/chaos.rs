@@ -8,6 +8,7 @@ use tokio::time::timeout;
 
 use super::command::{output, script};
 use crate::common::etcd::CommandOutput;
+use crate::common::wait::within;
 
 /// Puts k1, k2 and so on at m1, and prints the key of the first put that fails.
 const PUTS: &str = r#"for i in $(seq 1000); do
@@ -151,7 +152,7 @@ async fn a_cluster_stops_in_the_middle_of_a_restart() -> Result<(), kvorum::Erro
     for ms in [0, 1, 2, 4, 8, 16, 32] {
         let cluster = Cluster::builder().members(1).quick_failover().start().await?;
         let _ = timeout(Duration::from_millis(ms), cluster.restart("m1")).await;
-        timeout(Duration::from_secs(120), cluster.shutdown()).await.expect("the cluster stops")?;
+        within(Duration::from_secs(120), "the cluster to stop", cluster.shutdown()).await?;
     }
     Ok(())
 }

@@ -16,14 +16,13 @@ mod table;
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::watch_client::WatchClient;
 use kvorum::testing::Cluster;
-use tokio::time::timeout;
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
-use crate::common::WAIT;
 use crate::common::cluster::Clients as _;
 use crate::common::server::{get, put};
+use crate::common::wait::in_time;
 
 /// Puts a key, and fails at once if the member has no leader. Returns the text of an error.
 async fn write(cluster: &Cluster, member: &str, key: &str, value: &str) -> Result<(), String> {
@@ -55,7 +54,7 @@ impl Watch {
     }
 
     async fn next(&mut self) -> Result<pb::WatchResponse, Status> {
-        let next = timeout(WAIT, self.0.message()).await.expect("no timeout");
+        let next = in_time("a message of the stream", self.0.message()).await;
         Ok(next?.expect("the stream ends only with an error"))
     }
 }

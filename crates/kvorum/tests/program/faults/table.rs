@@ -14,6 +14,7 @@ use tonic::{Request, Status};
 
 use super::Watch;
 use crate::common::server::{get, put};
+use crate::common::wait::timed_out;
 use crate::routes::transport::http;
 
 const TABLE: &str = include_str!("../../../../../tests/faults.txt");
@@ -65,7 +66,10 @@ impl Scene {
         let (step, expected) = line.split_once(" => ").expect("a step and its result");
         let step: Vec<String> = step.split(' ').map(value).collect();
         let wait = if expected == "silent" { SILENCE } else { TIMEOUT };
-        let seen = timeout(wait, self.take(&step)).await.unwrap_or(Ok("silent".into()));
+        let seen = timeout(wait, self.take(&step)).await.unwrap_or_else(|_| match expected {
+            "silent" => Ok("silent".into()),
+            _ => timed_out(line),
+        });
         let (seen, (kind, rest)) = (&seen, expected.split_once(' ').unwrap_or((expected, "")));
         let holds = match (kind, seen) {
             ("error", Err(error)) => error.message().contains(rest),

@@ -16,14 +16,14 @@ use api::session::{Credentials, RangePartRequest, Request};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ClientConfig, RootCertStore};
-use tokio::time::timeout;
 use tonic::transport::Channel;
 
 use self::table::{CALLS, Level, NOT_PROXIED, PATHS, Port, Row};
 use self::transport::Outcome;
 use crate::common::ctl::KVORUM;
 use crate::common::server::{free_port, members};
-use crate::common::{Hub, WAIT, tab};
+use crate::common::wait::in_time;
+use crate::common::{Hub, tab};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
 
@@ -226,9 +226,8 @@ impl Trial<'_> {
                     if caller.has_certificate && !matches!(protocol, Protocol::Grpc(_)) {
                         continue;
                     }
-                    let outcome = timeout(WAIT, self.send(protocol, caller, row)).await;
                     let what = format!("{:?} {} {protocol:?}, {}", self.port, row.0, caller.name);
-                    let outcome = outcome.unwrap_or_else(|_| panic!("{what}: no answer"));
+                    let outcome = in_time(&what, self.send(protocol, caller, row)).await;
                     if !self.is_right(row, caller, &outcome) {
                         faults.push(format!("{what}: {:.300}", format!("{outcome:?}")));
                     }
