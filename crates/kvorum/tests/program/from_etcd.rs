@@ -8,7 +8,7 @@ use tonic::transport::Channel;
 
 use crate::backup::state;
 use crate::common::etcd::{Etcd, find_binary, run};
-use crate::common::server::{self, Load, Server, assert_has_keys, put};
+use crate::common::server::{self, Server, put};
 
 /// The commands that prepare etcd's data.
 const WRITES: &[&str] = &[
@@ -124,42 +124,6 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
     assert_eq!(checksums(&kept.next().expect("etcd's files").path()), before);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the real etcd: cargo xtask test"]
-async fn three_servers_keep_what_three_etcds_had_acknowledged() {
-    let mut members: Vec<_> =
-        server::members(&["a", "b", "c"]).into_iter().map(run_by_etcd).collect();
-    server::start_all(&mut members).await;
-    let load = Load::start(&members, 6);
-    load.wait_for_puts(300).await;
-    members.iter_mut().for_each(Server::kill);
-    let keys = load.stop().await;
-    assert_diff_reads(&members[0]);
-
-    let run_by_kvorum =
-        |member: Server| member.with_program(env!("CARGO_BIN_EXE_kvorum"), Vec::new());
-    let mut members: Vec<_> = members.into_iter().map(run_by_kvorum).collect();
-    // Start two members first, which must serve as a majority. The third must then catch up.
-    for group in [0..2, 2..3] {
-        members[group.clone()].iter_mut().for_each(Server::start);
-        for member in &members[group] {
-            member.ready().await;
-            assert_has_keys(member, &keys).await;
-        }
-    }
-    members[2].kill();
-    assert_diff_reads(&members[2]);
-}
-
-/// Checks that `diff` finds keys in the directory of a stopped member, and does not change it.
-fn assert_diff_reads(member: &Server) {
-    let (dir, before) = (member.data().display().to_string(), checksums(&member.data()));
-    let args = ["diff", "--data-dir", &dir, "--rev", "1"];
-    let printed = run(env!("CARGO_BIN_EXE_kvorum").as_ref(), &member.address(), &args, b"");
-    assert!(printed.out.starts_with("+ "), "{printed:?}");
-    assert_eq!(checksums(&member.data()), before);
-}
-
 /// Runs the real etcd in place of `kvorum`, with the ports and the directory of this server.
 pub(crate) fn run_by_etcd(server: Server) -> Server {
     let etcd = find_binary("ETCD", "etcd").into_os_string();
@@ -168,7 +132,7 @@ pub(crate) fn run_by_etcd(server: Server) -> Server {
 }
 
 /// The name and checksum of every file under `dir`.
-fn checksums(dir: &Path) -> String {
+pub(crate) fn checksums(dir: &Path) -> String {
     let mut sums = Command::new("sh");
     sums.args(["-c", "find . -type f | sort | xargs cksum"]).current_dir(dir);
     String::from_utf8(sums.output().expect("run the command").stdout).expect("text")

@@ -50,7 +50,6 @@ mod maintenance;
 mod member_dir;
 mod membership;
 mod memory;
-mod moves;
 mod open;
 mod operators;
 mod overlooked_data;

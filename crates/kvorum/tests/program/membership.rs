@@ -10,7 +10,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use crate::common::server::{
-    Load, Server, assert_has_keys, get, guest, joiner, leader, members, put, start_one, start_three,
+    Load, Server, assert_has_keys, get, guest, members, put, start_one, start_three,
 };
 use crate::common::wait::{until_ok, until_ok_every, wait_until};
 
@@ -18,7 +18,7 @@ fn cluster(server: &Server) -> ClusterClient<Channel> {
     ClusterClient::new(server.channel())
 }
 
-async fn list(server: &Server) -> Vec<pb::Member> {
+pub(crate) async fn list(server: &Server) -> Vec<pb::Member> {
     let request = pb::MemberListRequest { linearizable: true };
     cluster(server).member_list(request).await.expect("list members").into_inner().members
 }
@@ -32,7 +32,7 @@ async fn add(via: &Server, new: &Server) -> Result<u64, Status> {
 
 /// Adds a member. Retries while the cluster counts as unhealthy, which it does until the leader has
 /// been connected to a majority for a while.
-async fn add_when_healthy(via: &Server, new: &Server) -> u64 {
+pub(crate) async fn add_when_healthy(via: &Server, new: &Server) -> u64 {
     until_ok_every(Duration::from_millis(200), async || {
         let added = add(via, new).await;
         added.inspect_err(|status| assert_eq!(status.message(), "etcdserver: unhealthy cluster"))
@@ -40,7 +40,7 @@ async fn add_when_healthy(via: &Server, new: &Server) -> u64 {
     .await
 }
 
-async fn remove(via: &Server, id: u64) -> Result<(), Status> {
+pub(crate) async fn remove(via: &Server, id: u64) -> Result<(), Status> {
     until_ok_every(Duration::from_millis(200), async || {
         match cluster(via).member_remove(pb::MemberRemoveRequest { id }).await {
             Err(status) if status.message() == "etcdserver: unhealthy cluster" => Err(status),
@@ -51,7 +51,7 @@ async fn remove(via: &Server, id: u64) -> Result<(), Status> {
 }
 
 /// Asserts that all members have the same hash at the current revision, once they reach it.
-async fn assert_same_hash(servers: &[&Server]) {
+pub(crate) async fn assert_same_hash(servers: &[&Server]) {
     let mut kv = servers[0].kv();
     let revision = kv.range(get("x")).await.expect("range").into_inner().header.revision;
     let mut hashes = Vec::new();
@@ -64,55 +64,6 @@ async fn assert_same_hash(servers: &[&Server]) {
         hashes.push(answer.await.into_inner().hash);
     }
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:x?} at {revision}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn one_server_grows_to_three_and_shrinks_to_one_while_it_serves() {
-    let first = start_one().await;
-    let load = Load::start(std::slice::from_ref(&first), 4);
-    let mut second = joiner("b", &[&first]);
-    second.start();
-    load.wait_for_puts(100).await;
-    let id = add_when_healthy(&first, &second).await;
-    second.ready().await;
-    assert_same_hash(&[&first, &second]).await;
-    load.wait_for_puts(100).await;
-
-    let mut third = joiner("c", &[&first, &second]);
-    add_when_healthy(&second, &third).await;
-    third.start_and_wait().await;
-    assert_same_hash(&[&third, &first, &second]).await;
-    let members = list(&third).await;
-    assert_eq!(members.len(), 3);
-    assert!(members.iter().all(|m| !m.name.is_empty() && !m.is_learner), "{members:?}");
-
-    // All three members vote, so the cluster survives the loss of one.
-    load.wait_for_puts(100).await;
-    second.kill();
-    load.wait_for_puts(100).await;
-    second.start_and_wait().await;
-
-    remove(&first, id).await.expect("remove the member");
-    let (status, printed) = second.wait_for_exit();
-    assert!(status.success(), "a supervisor must not restart a removed member");
-    assert!(printed.contains("permanently removed from the cluster"), "{printed}");
-    load.wait_for_puts(100).await;
-    let keys = load.stop().await;
-
-    // Remove the first member. This must work even if it is the leader.
-    let servers = [first, third];
-    let [first_id, third_id] = ["default", "c"].map(|name| {
-        members.iter().find(|member| member.name == name).expect("the member is listed").id
-    });
-    leader(&servers).await;
-    let [mut first, third] = servers;
-    remove(&third, first_id).await.expect("remove the member");
-    first.wait_for_exit();
-    third.kv().put(put("last", "one")).await.expect("put");
-    assert_has_keys(&third, &keys).await;
-    let refused = remove(&third, third_id).await.expect_err("the last member cannot be removed");
-    let message = "etcdserver: re-configuration failed due to not enough started members";
-    assert_eq!(refused.message(), message);
 }
 
 #[tokio::test(flavor = "multi_thread")]

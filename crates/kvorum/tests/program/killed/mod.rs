@@ -1,6 +1,11 @@
 //! Kills members under load. A lost write is never chance, so the runner does not repeat a test of
 //! this module.
 
+mod follow;
+mod from_etcd;
+mod membership;
+mod moves;
+
 use crate::archive::{archive, text, wait_until_archived};
 use crate::bucket::Bucket;
 use crate::common::server::{
