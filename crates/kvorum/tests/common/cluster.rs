@@ -10,19 +10,34 @@ use super::{Hub, LONG_ELECTION_MS};
 
 pub(crate) const NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
+/// Starts three members with long timeouts.
 pub(crate) async fn start() -> Cluster {
-    builder().start().await.expect("start the cluster")
+    long_timeouts(builder()).start().await.expect("start the cluster")
 }
 
-/// Starts three members whose timeouts allow for much work on a busy machine.
-pub(crate) async fn with_long_timeouts() -> Cluster {
-    builder().flag("election-timeout", LONG_ELECTION_MS).start().await.expect("start the cluster")
+/// Starts three members with the product's election timeout, for a test of a failover or of what
+/// else depends on it, such as the shortest lease.
+pub(crate) async fn start_with_short_timeouts() -> Cluster {
+    builder().start().await.expect("start the cluster")
 }
 
 /// Starts three members that reach each other only through a hub, as those in browsers do.
 pub(crate) async fn behind(hub: &Hub) -> Cluster {
-    let builder = builder().behind_relay(&format!("http://{}", hub.address()));
-    builder.start().await.expect("start the cluster")
+    long_timeouts(relayed(hub)).start().await.expect("start the cluster")
+}
+
+/// Like [`behind`], with the timeouts of [`start_with_short_timeouts`].
+pub(crate) async fn behind_with_short_timeouts(hub: &Hub) -> Cluster {
+    relayed(hub).start().await.expect("start the cluster")
+}
+
+/// Gives the members timeouts that a busy machine does not reach.
+pub(crate) fn long_timeouts(builder: ClusterBuilder) -> ClusterBuilder {
+    builder.flag("election-timeout", LONG_ELECTION_MS)
+}
+
+fn relayed(hub: &Hub) -> ClusterBuilder {
+    builder().behind_relay(&format!("http://{}", hub.address()))
 }
 
 /// Sets bcrypt's lowest cost, so that tests with passwords run fast. Failovers are those of real

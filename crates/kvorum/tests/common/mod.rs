@@ -30,8 +30,8 @@ use self::wait::{in_time, until_ok, until_ok_blocking};
 /// A generous timeout that only a failing test reaches.
 pub(crate) const WAIT: Duration = Duration::from_secs(60);
 
-/// The election timeout of members that get seconds of work at once. With the default, a busy
-/// machine lets their requests time out, and their leader step down.
+/// The election timeout of members in tests. With the product's default, a busy machine lets their
+/// requests time out, and their leader step down.
 pub(crate) const LONG_ELECTION_MS: &str = "15000";
 
 /// A running hub. Dropping it kills it.

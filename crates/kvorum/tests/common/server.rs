@@ -17,11 +17,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tonic::Code;
 use tonic::transport::Channel;
 
 pub(crate) use super::ports::free_port;
 use super::wait::{check_deadline, in_time, until_ok_every, wait_until};
-use super::{WAIT, check_no_panic, wait_for_exit};
+use super::{LONG_ELECTION_MS, WAIT, check_no_panic, wait_for_exit};
 
 /// How often a member is asked for its leader. Tests time what follows an election.
 const READY_INTERVAL: Duration = Duration::from_millis(10);
@@ -42,6 +43,7 @@ pub(crate) struct Server {
     env: Vec<(&'static str, String)>,
     /// The file size limit (`ulimit -f`), in blocks of 512 or 1024 bytes depending on the shell.
     pub(crate) file_blocks: Option<u32>,
+    has_long_timeouts: bool,
     may_panic: bool,
     child: Option<Child>,
     data: PathBuf,
@@ -66,6 +68,7 @@ pub(crate) fn members(names: &[&str]) -> Vec<Server> {
             leading_args: Vec::new(),
             env: Vec::new(),
             file_blocks: None,
+            has_long_timeouts: true,
             may_panic: false,
             child: None,
             data: dir.path().join("data"),
@@ -105,6 +108,14 @@ pub(crate) async fn start_three() -> Vec<Server> {
     servers
 }
 
+/// Like [`start_three`], [with short timeouts](Server::with_short_timeouts).
+pub(crate) async fn start_three_with_short_timeouts() -> Vec<Server> {
+    let servers = members(&["a", "b", "c"]).into_iter();
+    let mut servers: Vec<_> = servers.map(Server::with_short_timeouts).collect();
+    start_all(&mut servers).await;
+    servers
+}
+
 /// Starts all servers, and waits until each is ready.
 pub(crate) async fn start_all(servers: &mut [Server]) {
     servers.iter_mut().for_each(Server::start);
@@ -138,9 +149,12 @@ impl Server {
         self
     }
 
-    /// Gives the member timeouts that allow for much work on a busy machine.
-    pub(crate) fn with_long_timeouts(self) -> Self {
-        self.with(&["--election-timeout", super::LONG_ELECTION_MS])
+    /// Leaves the election timeout at the program's default, for a test of a failover or of what
+    /// else depends on it, such as the shortest lease. The test must allow for an election at any
+    /// time.
+    pub(crate) fn with_short_timeouts(mut self) -> Self {
+        self.has_long_timeouts = false;
+        self
     }
 
     /// Lets the test pass although the member logs a panic, as redb does on some damaged files.
@@ -223,6 +237,7 @@ impl Server {
             "" => vec![],
             cluster => vec!["--initial-cluster", cluster],
         };
+        let timeout = format!("--election-timeout={LONG_ELECTION_MS}");
         let child = self
             .command()
             .args(&self.leading_args)
@@ -232,6 +247,7 @@ impl Server {
             .args(cluster_args)
             .arg("--data-dir")
             .arg(self.data())
+            .args(self.has_long_timeouts.then_some(timeout))
             .args(&self.flags)
             .env_remove("KVORUM_LOG")
             // Use bcrypt's lowest cost, so that tests with passwords run fast.
@@ -259,16 +275,35 @@ impl Server {
         shell
     }
 
-    /// Waits until the member serves in a cluster that has a leader.
+    /// Waits until the member answers a linearizable read, and so has applied all earlier writes. A
+    /// refusal counts as an answer: a learner, for example, serves no such read.
     pub(crate) async fn ready(&self) {
-        until_ok_every(READY_INTERVAL, async || {
-            let status = self.status().await.filter(|status| status.leader != 0);
-            status.ok_or_else(|| format!("the server is not ready: {}", self.printed()))
+        self.wait_for_leader().await;
+        until_ok_every(READY_INTERVAL, async || match self.kv().range(get("ready")).await {
+            Err(error) if error.code() == Code::Unavailable => {
+                Err(format!("the server is not ready: {error}: {}", self.printed()))
+            }
+            _ => Ok(()),
         })
         .await;
     }
 
-    /// Waits until the process has printed this text.
+    /// Waits until the member knows a leader, for a member that will serve no read.
+    pub(crate) async fn wait_for_leader(&self) {
+        until_ok_every(READY_INTERVAL, async || {
+            let status = self.status().await.filter(|status| status.leader != 0);
+            status.ok_or_else(|| format!("the server has no leader: {}", self.printed()))
+        })
+        .await;
+    }
+
+    /// Waits until the port for clients accepts connections.
+    pub(crate) async fn wait_until_listening(&self) {
+        wait_until(async || TcpStream::connect(self.address()).await.is_ok(), || self.printed())
+            .await;
+    }
+
+    /// Waits until the process has printed this text. Use it only if the text is what is tested.
     pub(crate) async fn wait_until_printed(&self, text: &str) {
         wait_until(async || self.printed().contains(text), || self.printed()).await;
     }

@@ -7,9 +7,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use crate::common::ctl::ctl_at;
-use crate::common::server::{Server, get, put};
+use crate::common::server::{Server, get, members, put, start_one};
 use crate::common::wait::in_time;
-use crate::{one_member, start_one};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_writes_only_if_its_comparison_holds() {
@@ -83,7 +82,7 @@ async fn a_restored_backup_has_the_data_of_its_time() {
     ctl(&server, &["snapshot", "save", &file]);
     server.kv().put(put("a", "later")).await.expect("put");
 
-    let mut restored = one_member();
+    let mut restored = members(&["default"]).remove(0);
     let data = restored.data().display().to_string();
     ctl(&server, &["snapshot", "restore", &file, "--data-dir", &data]);
     restored.start_and_wait().await;

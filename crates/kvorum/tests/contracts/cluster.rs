@@ -3,7 +3,7 @@
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
 
-use crate::common::server::{Server, get, members, put, start_all};
+use crate::common::server::{get, put, start_three};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_at_any_member_is_read_at_all() {
@@ -32,11 +32,4 @@ async fn members_are_listed_with_their_urls() {
         }
     }
     assert_eq!(list.len(), 3);
-}
-
-async fn start_three() -> Vec<Server> {
-    let servers = members(&["a", "b", "c"]).into_iter();
-    let mut servers: Vec<_> = servers.map(Server::with_long_timeouts).collect();
-    start_all(&mut servers).await;
-    servers
 }

@@ -1,7 +1,6 @@
 //! A loss of data is never chance, so the runner does not repeat a test of this module.
 
-use crate::common::server::{get, put};
-use crate::start_one;
+use crate::common::server::{get, put, start_one};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_of_one_member_survive_a_kill() {

@@ -15,7 +15,6 @@ mod killed;
 use std::process::Command;
 
 use common::ctl::KVORUM;
-use common::server::{Server, members};
 
 #[test]
 fn the_program_prints_its_version_and_its_commands() {
@@ -27,15 +26,4 @@ fn the_program_prints_its_version_and_its_commands() {
     let (version, help) = (printed("--version"), printed("--help"));
     assert!(version.contains(env!("CARGO_PKG_VERSION")), "{version}");
     assert!(help.contains("server") && help.contains("ctl"), "{help}");
-}
-
-/// Configures a cluster of one member, without starting it.
-fn one_member() -> Server {
-    members(&["default"]).remove(0).with_long_timeouts()
-}
-
-async fn start_one() -> Server {
-    let mut server = one_member();
-    server.start_and_wait().await;
-    server
 }

@@ -117,8 +117,9 @@ async fn run_cluster(rounds: u64, syncs: u64, seed: u64) -> Result<CheckedHistor
     let servers = members(&["a", "b", "c"]).into_iter();
     // A low snapshot count makes members flush, truncate their logs, and catch up by snapshot.
     let flags = ["--snapshot-count", "100"];
-    let mut servers: Vec<Server> =
-        servers.map(|server| callers::lossy(server.with(&flags), syncs)).collect();
+    let mut servers: Vec<Server> = servers
+        .map(|server| callers::lossy(server.with_short_timeouts().with(&flags), syncs))
+        .collect();
     if syncs != u64::MAX {
         // raft may panic at a log that has lost what it had acknowledged.
         servers.iter_mut().for_each(Server::allow_panics);

@@ -8,7 +8,7 @@ use crate::bucket::{Bucket, SECRET};
 use crate::common::WAIT;
 use crate::common::ctl::{KVORUM, ctl, try_ctl};
 use crate::common::server::{self, Server};
-use crate::common::wait::{check_deadline, until_ok};
+use crate::common::wait::{check_deadline, until_ok, wait_until};
 
 impl Bucket {
     /// Gives a server the flags and variables to archive into this bucket.
@@ -129,6 +129,7 @@ async fn a_member_that_stops_archives_its_last_changes() {
     let flags = ["--archive", &url, "--archive-interval", "1h"];
     let mut server = server::members(&["default"]).remove(0).with(&flags);
     server.start_and_wait().await;
+    // With this interval, only the log tells of the first full state.
     server.wait_until_printed("the archive has a full state").await;
     ctl(&server, &["put", "k", "last"]);
     server.terminate();
@@ -306,7 +307,8 @@ async fn a_revision_and_a_time_keep_authentication_on() {
         assert!(said.contains("authentication stays on"), "{said}");
         let mut restored = server::members(&["default"]).remove(0).at(path(dir).into());
         restored.start();
-        restored.wait_until_printed("ready to serve").await;
+        let serves = async || try_ctl(&restored, "--user=root:secret get secret").code == Some(0);
+        wait_until(serves, || restored.printed()).await;
         assert!(try_ctl(&restored, "get secret").err.contains("user name is empty"));
         assert_eq!(ctl(&restored, &["--user=root:secret", "get", "secret"]), "secret\n1\n");
     }

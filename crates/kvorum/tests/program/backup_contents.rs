@@ -93,7 +93,7 @@ async fn what_no_frame_holds_reaches_a_new_member_and_a_replica() {
     let leases = LEASES.map(|id| GrantedLease::new(id, 9000)).into();
     let rows = || [Bytes::new(), large.clone(), "last".into()].into_iter().zip(2..).map(row);
     let file = backup_of(&Metadata { leases, ..<_>::default() }, rows);
-    let mut first = server::members(&["default"]).remove(0).with_long_timeouts();
+    let mut first = server::members(&["default"]).remove(0);
     restore(Path::new(OURS), &file, &first);
     first.start_and_wait().await;
     let mut follower = replica(&first, &[]);
@@ -109,7 +109,7 @@ async fn what_no_frame_holds_reaches_a_new_member_and_a_replica() {
     let roles = vec![Role { name: "large".into(), key_permission: vec![permission] }];
     let auth = StoredAuth { revision: 3, roles, ..<_>::default() };
     let file = backup_of(&Metadata { auth, ..<_>::default() }, || rows().take(1));
-    let mut first = server::members(&["default"]).remove(0).with_long_timeouts();
+    let mut first = server::members(&["default"]).remove(0);
     restore(Path::new(OURS), &file, &first);
     first.start_and_wait().await;
     let second = add_member(&first).await;
@@ -156,7 +156,7 @@ pub(crate) fn restore_to(program: &Path, file: &[u8], server: &Server, data: &Pa
 
 /// Adds a member, and waits until it has the data.
 async fn add_member(first: &Server) -> Server {
-    let mut second = server::joiner("second", &[first]).with_long_timeouts();
+    let mut second = server::joiner("second", &[first]);
     let add = format!("member add second --peer-urls {}", second.peer_url());
     run_line(Path::new(OURS), &first.address(), &add);
     second.start_and_wait().await;

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::common::etcd::run;
-use crate::common::server::{get, joiner, put, start_one, start_three};
+use crate::common::server::{get, joiner, put, start_one, start_three_with_short_timeouts};
 use crate::common::wait::{eventually, in_time};
 
 const DATA: u8 = 0;
@@ -65,9 +65,9 @@ async fn any_authority_is_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_that_was_given_up_without_a_leader_is_not_applied() {
-    let servers = start_three().await;
+    let servers = start_three_with_short_timeouts().await;
     let (first, others) = servers.split_first().expect("three servers");
-    assert!(first.printed().contains("established TCP streaming connection with remote peer"));
+    first.wait_until_printed("established TCP streaming connection with remote peer").await;
     others.iter().for_each(|server| server.signal("STOP"));
     eventually("no leader", async || first.status().await.is_some_and(|status| status.leader == 0))
         .await;
@@ -103,7 +103,7 @@ async fn a_member_with_an_address_cannot_be_claimed_through_the_client_port() {
         list.into_inner().members.iter().filter(|member| member.name == "b").count()
     };
     stranger.start();
-    eventually("the stranger", async || stranger.printed().contains("are served")).await;
+    stranger.wait_until_listening().await;
     sleep(Duration::from_secs(2)).await;
     assert_eq!(names().await, 0, "{}", stranger.printed());
     stranger.kill();

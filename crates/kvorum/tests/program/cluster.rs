@@ -244,7 +244,7 @@ async fn health_checks_are_answered_as_by_etcd() {
 #[tokio::test(flavor = "multi_thread")]
 async fn health_reports_problems_and_writes_nothing() {
     let hub = Hub::start().await;
-    let cluster = cluster::behind(&hub).await;
+    let cluster = cluster::behind_with_short_timeouts(&hub).await;
     let mut maintenance = MaintenanceClient::new(hub.channel().await);
     let mut status =
         async || maintenance.status(pb::StatusRequest {}).await.expect("a status").into_inner();
@@ -282,7 +282,7 @@ async fn health_reports_problems_and_writes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_leader_is_replaced_and_rejoins() {
     let hub = Hub::start().await;
-    let cluster = cluster::behind(&hub).await;
+    let cluster = cluster::behind_with_short_timeouts(&hub).await;
     let mut kv = KvClient::new(hub.channel().await);
     kv.put(put("a", "1")).await.expect("put");
     let lost = cluster.crash("leader").await.expect("crash");
@@ -295,7 +295,7 @@ async fn a_lost_leader_is_replaced_and_rejoins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_quorum_requests_time_out_as_in_etcd() {
     let hub = Hub::start().await;
-    let cluster = cluster::behind(&hub).await;
+    let cluster = cluster::behind_with_short_timeouts(&hub).await;
     let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
     kv.put(put("a", "1")).await.expect("put");
@@ -347,7 +347,7 @@ async fn members_reconnect_to_a_restarted_hub() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cancelled_call_leaves_nothing_behind() {
     let hub = Hub::start().await;
-    let cluster = cluster::behind(&hub).await;
+    let cluster = cluster::behind_with_short_timeouts(&hub).await;
     let channel = hub.channel().await;
     let mut kv = KvClient::new(channel.clone());
     crash_followers(&cluster).await;

@@ -9,7 +9,7 @@ use etcd_grpc::etcdserverpb::kv_client::KvClient;
 use tempfile::NamedTempFile;
 
 use crate::common::cluster::{self, Clients as _, NAMES};
-use crate::common::ctl::{KVORUM, ctl_as};
+use crate::common::ctl::{KVORUM, ctl_as, try_ctl};
 use crate::common::server::{Server, get, members, put, start_one};
 use crate::common::wait::{eventually, within};
 use crate::common::wait_for_exit;
@@ -68,7 +68,7 @@ async fn wait_for_keys(server: &Server, prefix: &str, count: usize) -> Vec<Strin
 /// A restart also ends all tokens.
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_go_on_after_a_restart() {
-    let mut server = members(&["a"]).remove(0);
+    let mut server = members(&["a"]).remove(0).with_short_timeouts();
     server.start_and_wait().await;
     for line in ["user add root:pw", "user grant-role root root", "auth enable", "put w first"] {
         as_root(&server, line);
@@ -90,8 +90,8 @@ async fn commands_go_on_after_a_restart() {
     server.kill();
     let renewals = renewer.printed().matches("keepalived").count();
     server.start();
-    let serves = || server.printed().matches("ready to serve").count() == 2;
-    eventually("the restart", async || serves()).await;
+    eventually("the restart", async || try_ctl(&server, "--user=root:pw get w").code == Some(0))
+        .await;
     as_root(&server, "put w second");
     watcher.prints("second").await;
     let lines = watcher.printed();
@@ -110,7 +110,8 @@ async fn commands_go_on_after_a_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_lock_stops_its_command() {
-    let server = start_one().await;
+    let mut server = members(&["default"]).remove(0).with_short_timeouts();
+    server.start_and_wait().await;
     let script = "(sleep 60 & echo $! started); sleep 60";
     for reason in ["its key is deleted", "no member has renewed its lease for 3 s"] {
         let mut holder =

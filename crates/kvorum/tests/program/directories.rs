@@ -220,7 +220,7 @@ async fn upgrade_cluster(dir: &Path, hash: [u32; 3]) -> String {
         server.peer = peer;
         server.install(&program);
         let data = dir.join(&server.name);
-        server.at(data)
+        server.at(data).with_short_timeouts()
     };
     let mut servers: Vec<_> =
         members(&["a", "b", "c"]).into_iter().zip(7480..).map(at_fixture).collect();

@@ -19,7 +19,7 @@ use crate::backup_contents::{backup_of, restore_to, row};
 use crate::common::WAIT;
 use crate::common::mount::Mount;
 use crate::common::server::{Load, Server, assert_has_keys, get, leader, members, put, start_all};
-use crate::common::wait::{check_deadline, eventually, until_ok_every, wait_until};
+use crate::common::wait::{check_deadline, eventually, until_ok, until_ok_every, wait_until};
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 const RAISED: &str = "alarm NOSPACE raised for member";
@@ -84,13 +84,11 @@ async fn a_full_disk_is_reported_and_its_operator_can_free_it() {
     let (acknowledged, error) = put_until_refused(&server, "k", 100_000).await;
     assert!(acknowledged > 100, "only {acknowledged}: {error}");
     assert_eq!((error.code(), error.message()), (Code::ResourceExhausted, NO_SPACE));
-    wait_until(
-        async || !alarms(&server).await.is_empty(),
-        || format!("no alarm: {}", server.printed()),
-    )
-    .await;
-    assert_eq!(alarms(&server).await[0].alarm, pb::AlarmType::NoSpace as i32);
-    assert!(server.printed().contains("delete keys and compact"), "{}", server.printed());
+    let raised = until_ok(async || {
+        alarms(&server).await.pop().ok_or_else(|| format!("no alarm: {}", server.printed()))
+    });
+    assert_eq!(raised.await.alarm, pb::AlarmType::NoSpace as i32);
+    server.wait_until_printed("delete keys and compact").await;
     server.wait_until_printed(RAISED).await;
     assert!(!server.has_exited(), "the member must survive on the space reserved for its log");
     assert_eq!(count(&server, "k", "l").await, acknowledged as i64);
@@ -344,7 +342,6 @@ async fn a_member_without_room_for_a_snapshot_says_so_and_catches_up_later() {
     let small = mount.place_data_of(servers.remove(2));
     servers.push(small);
     start_all(&mut servers).await;
-    servers[2].wait_until_printed("elected leader").await;
     servers[2].kill();
     // The leader keeps less than this in its log.
     for n in 0..72 {
@@ -368,9 +365,9 @@ async fn a_member_without_room_for_a_snapshot_says_so_and_catches_up_later() {
     let delete = pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
     let deleted = servers[0].kv().delete_range(delete).await.expect("delete").into_inner();
     compact(&servers[leader], deleted.header.revision).await;
+    put_with_retries(&servers[2], "again", "1").await;
     servers[2].wait_until_printed("received a snapshot").await;
     servers[leader].wait_until_printed("sent a snapshot").await;
-    put_with_retries(&servers[2], "again", "1").await;
 }
 
 async fn put_with_retries(server: &Server, key: &str, value: &str) {

@@ -286,8 +286,8 @@ fn write_history(etcdctl: &Path, address: &str) {
 async fn commands_on_leases_print_the_same() {
     let (etcd, etcdctl) = programs();
     let hub = Hub::start().await;
-    let _members = cluster::behind(&hub).await;
-    let cluster = cluster::start().await;
+    let _members = cluster::behind_with_short_timeouts(&hub).await;
+    let cluster = cluster::start_with_short_timeouts().await;
     let etcd = Etcd::start(&etcd, &etcdctl);
     let theirs = lease_outputs(&etcdctl, &etcd.address);
     for address in [hub.address(), cluster.address("m2")] {

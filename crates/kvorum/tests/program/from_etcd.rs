@@ -127,6 +127,8 @@ async fn continues_after(stop_etcd: fn(Etcd) -> tempfile::TempDir) {
 /// Runs the real etcd in place of `kvorum`, with the ports and the directory of this server.
 pub(crate) fn run_by_etcd(server: Server) -> Server {
     let etcd = find_binary("ETCD", "etcd").into_os_string();
+    // etcd waits for its election timeout even before its first election.
+    let server = server.with_short_timeouts();
     // `shift 3` drops the arguments `--log info server`, which etcd does not accept.
     server.with_program("sh", vec!["-c".into(), "shift 3; exec \"$0\" \"$@\"".into(), etcd])
 }

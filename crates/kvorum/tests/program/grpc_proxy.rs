@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 use crate::common::WAIT;
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::etcd::{Etcd, find_binary, run};
-use crate::common::server::{get, put, start_one, start_three};
+use crate::common::server::{get, put, start_one, start_three_with_short_timeouts};
 use crate::common::wait::{eventually, in_time};
 use crate::from_etcd::run_line;
 use crate::scripts::Proxy;
@@ -171,7 +171,7 @@ async fn the_requests_of_a_watch_stream_are_answered_in_their_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proxy_outlives_its_members() {
-    let cluster = cluster::start().await;
+    let cluster = cluster::start_with_short_timeouts().await;
     let endpoints = NAMES.map(|member| cluster.address(member));
     let (_proxy, endpoint) = Proxy::listening(&endpoints.join(",")).await;
     let channel = endpoint.connect_lazy();
@@ -207,7 +207,7 @@ async fn a_proxy_outlives_its_members() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proxy_finds_the_other_members_and_lists_itself() {
-    let mut servers = start_three().await;
+    let mut servers = start_three_with_short_timeouts().await;
     let program = Path::new(env!("CARGO_BIN_EXE_kvorum"));
     let flags = ["--endpoints-auto-sync-interval=10ms", "--advertise-client-url=proxy:1"];
     let (_proxy, address) = Proxy::with(program, &servers[0].address(), &flags);

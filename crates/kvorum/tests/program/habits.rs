@@ -39,8 +39,6 @@ fn start_with_tls(dir: &Path) -> Server {
     server
 }
 
-const SERVED: &str = "clients are served";
-
 #[tokio::test(flavor = "multi_thread")]
 async fn an_endpoint_may_lack_its_host_or_have_a_path() {
     let server = start_one().await;
@@ -68,7 +66,7 @@ async fn a_client_may_call_as_soon_as_the_port_is_open() {
 async fn a_client_may_send_any_server_name() {
     let dir = certificates(2048, 2048);
     let server = start_with_tls(dir.path());
-    server.wait_until_printed(SERVED).await;
+    server.wait_until_listening().await;
     let connect =
         format!("-connect {} -cert own.crt -key own.key -CAfile ca.crt", server.address());
     // The server lacks the first group, and so asks for another hello.
@@ -115,8 +113,8 @@ async fn a_key_of_the_wrong_size_is_named() {
     }
     let (dir, small) = (certificates(1024, 2048), "RSA key of 1024 bits, which is too small");
     let server = start_with_tls(dir.path());
-    server.wait_until_printed(SERVED).await;
-    assert!(server.printed().contains(small), "{}", server.printed());
+    server.wait_until_listening().await;
+    server.wait_until_printed(small).await;
     let flags = "--cacert=ca.crt --cert=own.crt --key=own.key --command-timeout=1s";
     let printed =
         bash(dir.path(), &format!("$K ctl --endpoints={} {flags} get a", server.address()));

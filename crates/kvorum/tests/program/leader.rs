@@ -15,7 +15,7 @@ use crate::cluster::crash_followers;
 use crate::common::Hub;
 use crate::common::cluster::{self, Clients as _};
 use crate::common::server::{get, put};
-use crate::common::wait::{in_time, until_ok, until_ok_every};
+use crate::common::wait::{eventually, in_time, until_ok, until_ok_every};
 
 type Answers = Streaming<pb::WatchResponse>;
 
@@ -118,7 +118,7 @@ impl Clients {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_rejects_clients_that_require_a_leader() {
-    let cluster = cluster::start().await;
+    let cluster = cluster::start_with_short_timeouts().await;
     let mut clients =
         Clients::start(cluster.channel(&cluster.leader().await.expect("a leader"))).await;
     crash_followers(&cluster).await;
@@ -130,7 +130,7 @@ async fn a_server_rejects_clients_that_require_a_leader() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hub_rejects_clients_that_require_a_leader() {
     let hub = Hub::start().await;
-    let cluster = cluster::behind(&hub).await;
+    let cluster = cluster::behind_with_short_timeouts(&hub).await;
     let mut clients = Clients::start(hub.channel().await).await;
     // The old leader keeps running, because it serves the watch streams.
     crash_followers(&cluster).await;
@@ -158,7 +158,7 @@ async fn watch_with_retry(channel: Channel) -> Result<pb::WatchResponse, Status>
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_continues_when_its_leader_stops() {
     let hub = Hub::start().await;
-    let cluster = cluster::behind(&hub).await;
+    let cluster = cluster::behind_with_short_timeouts(&hub).await;
     let url = format!("http://{}", hub.address());
     let channel = Channel::from_shared(url).expect("a URL").connect_lazy();
     for value in ["1", "2", "3"] {
@@ -166,9 +166,12 @@ async fn a_watch_continues_when_its_leader_stops() {
         sleep(Duration::from_millis(100)).await;
         // Kill the leader, which is also the member that serves the watch.
         let leader = cluster.crash("leader").await.expect("crash");
-        // Give the client time to reopen its watch.
-        sleep(Duration::from_millis(100)).await;
-        KvClient::new(channel.clone()).put(put("a", value)).await.expect("there is a leader");
+        // The client sees only a put that comes after it has reopened its watch.
+        eventually("an event", async || {
+            let _ = KvClient::new(channel.clone()).put(put("a", value)).await;
+            watching.is_finished()
+        })
+        .await;
         let seen = watching.await.expect("no panic").expect("the watch continues");
         assert_eq!(seen.events[0].kv.value, value);
         cluster.restart(&leader).await.expect("restart");

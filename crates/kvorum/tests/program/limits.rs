@@ -1,12 +1,15 @@
 //! Limits that flags can raise, and the requests that learners, restarted servers and stopping
 //! servers accept.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::auth_client::AuthClient;
 use etcd_grpc::etcdserverpb::cluster_client::ClusterClient;
 use etcd_grpc::etcdserverpb::watch_client::WatchClient;
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tonic::{Code, Request, Status};
 
@@ -170,8 +173,14 @@ async fn a_stopping_server_finishes_its_puts() {
         let leader = leader(&servers).await;
         let index = if role == "the leader" { leader } else { (leader + 1) % 3 };
         let address = servers[index].address();
-        let callers: Vec<_> = (0..8).map(|_| tokio::spawn(puts(address.clone()))).collect();
-        sleep(Duration::from_millis(300)).await;
+        let served = Arc::<AtomicUsize>::default();
+        let callers: Vec<_> =
+            (0..8).map(|_| tokio::spawn(puts(address.clone(), served.clone()))).collect();
+        let are_busy = async || {
+            served.load(Ordering::Relaxed) == callers.len()
+                || callers.iter().any(JoinHandle::is_finished)
+        };
+        eventually("a put of each client", are_busy).await;
         let mut server = servers.remove(index);
         let server = tokio::task::spawn_blocking(move || {
             server.terminate();
@@ -187,8 +196,8 @@ async fn a_stopping_server_finishes_its_puts() {
 }
 
 /// Puts keys on one connection until it closes. Returns the number of successful puts, and the
-/// first failed or truncated response.
-async fn puts(address: String) -> (usize, Option<String>) {
+/// first failed or truncated response. `served` counts the callers that have had a success.
+async fn puts(address: String, served: Arc<AtomicUsize>) -> (usize, Option<String>) {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     let body = r#"{"key":"YQ==","value":"YQ=="}"#;
@@ -217,6 +226,9 @@ async fn puts(address: String) -> (usize, Option<String>) {
             return (succeeded, Some(answer));
         }
         succeeded += 1;
+        if succeeded == 1 {
+            served.fetch_add(1, Ordering::Relaxed);
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests leases, locks and elections through etcd's gRPC services.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use etcd_grpc::etcdserverpb as pb;
 use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
@@ -16,7 +16,7 @@ use tonic::transport::Channel;
 
 use crate::common::cluster::{self, Clients as _};
 use crate::common::server;
-use crate::common::wait::{eventually, in_time};
+use crate::common::wait::{eventually, in_time, until_ok};
 use crate::from_etcd::run_line;
 use crate::routes::transport::http;
 
@@ -39,32 +39,46 @@ fn elections(channel: Channel) -> ElectionClient<Channel> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_member_keeps_a_lease_alive() {
+    const TTL: i64 = 600;
     let cluster = cluster::start().await;
     let leader = cluster.leader().await.expect("a leader");
     let follower = cluster.follower().await.expect("a follower");
-    let lease = grant(cluster.channel(&leader), 2).await;
-    let put = pb::PutRequest { key: "k".into(), lease, ..Default::default() };
-    cluster.kv(&leader).put(put).await.expect("put");
-    // Keep the lease alive through a follower, for three times as long as its TTL.
-    let (sender, receiver) = tokio::sync::mpsc::channel(1);
-    let requests = tokio_stream::wrappers::ReceiverStream::new(receiver);
-    let mut client = LeaseClient::new(cluster.channel(&follower));
-    let answers = client.lease_keep_alive(requests);
-    let (answers, sent) =
-        tokio::join!(answers, sender.send(pb::LeaseKeepAliveRequest { id: lease }));
-    sent.expect("send the keep-alive");
+    let id = grant(cluster.channel(&leader), TTL).await;
+    let remaining = async || {
+        let mut client = LeaseClient::new(cluster.channel(&leader));
+        let answer =
+            client.lease_time_to_live(pb::LeaseTimeToLiveRequest { id, keys: false }).await;
+        answer.expect("the time to live").into_inner().ttl
+    };
+    eventually("the lease to age", async || remaining().await <= TTL - 4).await;
+
+    let sent_at = Instant::now();
+    let renewal = tokio_stream::iter([pb::LeaseKeepAliveRequest { id }]);
+    let answers = LeaseClient::new(cluster.channel(&follower)).lease_keep_alive(renewal).await;
     let mut answers = answers.expect("a stream").into_inner();
-    for _ in 0..6 {
-        let answer = answers.message().await.expect("receive").expect("the stream is open");
-        assert_eq!((answer.id, answer.ttl), (lease, 2));
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        sender.send(pb::LeaseKeepAliveRequest { id: lease }).await.expect("send");
-    }
-    // Without renewals the lease expires.
-    let get = || pb::RangeRequest { key: "k".into(), ..Default::default() };
-    let count = async || cluster.kv("m1").range(get()).await.expect("range").into_inner().count;
-    assert_eq!(count().await, 1);
-    eventually("the key expires with its lease", async || count().await == 0).await;
+    let answer =
+        in_time("the renewal", answers.message()).await.expect("receive").expect("an answer");
+    assert_eq!((answer.id, answer.ttl), (id, TTL));
+    // The lease's age counts from the renewal now. Rounding takes up to two seconds.
+    let age = TTL - remaining().await;
+    assert!(age <= sent_at.elapsed().as_secs() as i64 + 2, "{age} s");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lease_without_renewals_expires_with_its_keys() {
+    let cluster = cluster::start_with_short_timeouts().await;
+    // On a busy machine the lease may expire before the put.
+    until_ok(async || {
+        let grant = pb::LeaseGrantRequest::new(0, 2);
+        let lease =
+            LeaseClient::new(cluster.channel("m1")).lease_grant(grant).await?.into_inner().id;
+        cluster.kv("m1").put(pb::PutRequest { lease, ..server::put("k", "v") }).await
+    })
+    .await;
+    eventually("the key to expire", async || {
+        cluster.kv("m2").range(server::get("k")).await.is_ok_and(|read| read.get_ref().count == 0)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,7 +195,7 @@ async fn the_waiters_of_a_lock_share_one_watch_and_take_turns() {
 #[tokio::test(flavor = "multi_thread")]
 async fn renewals_are_batched_and_answered_in_order() {
     const RENEWALS: usize = 5000;
-    let cluster = cluster::with_long_timeouts().await;
+    let cluster = cluster::start().await;
     let leader = cluster.leader().await.expect("a leader");
     let follower = cluster.follower().await.expect("a follower");
     let leases =

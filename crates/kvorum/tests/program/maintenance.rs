@@ -173,7 +173,7 @@ fn kvs_in(part: &pb::RangeStreamResponse) -> usize {
 /// If the target of a leadership transfer is down, the transfer fails, and the leader goes on.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_transfer_of_leadership_is_reported() {
-    let cluster = cluster::start().await;
+    let cluster = cluster::start_with_short_timeouts().await;
     let old = cluster.leader().await.expect("a leader");
     let next = cluster.follower().await.expect("a follower");
     let target_id = cluster.status(&next).await.header.member_id;

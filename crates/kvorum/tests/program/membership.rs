@@ -118,13 +118,14 @@ async fn initial_members_find_each_other_by_discovery() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn servers_that_joined_by_invitation_outlive_their_inviter() {
-    let mut first = start_one().await;
+    let mut first = members(&["default"]).remove(0).with_short_timeouts();
+    first.start_and_wait().await;
     let program = env!("CARGO_BIN_EXE_kvorum");
     let url = format!("http://{}", first.address());
     let invite = ["ctl", "--endpoints", &url, "member", "invite", "--uses=2"];
     let link = Command::new(program).args(invite).output().expect("run the command").stdout;
     let link = format!("--join={}", String::from_utf8(link).expect("UTF-8").trim());
-    let mut guests = [guest("b", &link), guest("c", &link)];
+    let mut guests = [guest("b", &link), guest("c", &link)].map(Server::with_short_timeouts);
     guests.iter_mut().for_each(Server::start);
     until_ok(async || {
         for guest in &guests {

@@ -65,7 +65,7 @@ async fn empty_operations_are_refused_before_they_are_decoded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_densest_valid_transactions_are_served_one_after_the_other() {
-    let mut server = members(&["default"]).remove(0).with_long_timeouts();
+    let mut server = members(&["default"]).remove(0);
     server.start_and_wait().await;
     // Three levels of 42 are within `--max-txn-ops`. That makes 300,000 operations of 4 bytes, none
     // of which is run, because they are in the branch for failure.

@@ -13,7 +13,9 @@ use tonic_health::pb::health_client::HealthClient;
 
 use crate::common::ctl::ctl;
 use crate::common::etcd::{Etcd, find_binary};
-use crate::common::server::{Server, free_port, get, members, put, start_three};
+use crate::common::server::{
+    Server, free_port, get, members, put, start_three, start_three_with_short_timeouts,
+};
 use crate::common::wait::eventually;
 use crate::scripts::Proxy;
 
@@ -117,7 +119,7 @@ async fn metrics_and_health_may_have_their_own_port() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn probes_without_a_login_see_alarms_and_a_lost_majority() {
-    let mut servers = start_three().await;
+    let mut servers = start_three_with_short_timeouts().await;
     let mut maintenance = MaintenanceClient::new(servers[0].channel());
     for alarm in [pb::AlarmType::NoSpace, pb::AlarmType::Corrupt] {
         let (action, alarm) = (pb::AlarmAction::Activate.into(), alarm.into());
@@ -273,7 +275,7 @@ async fn traffic_to_peers_is_counted_by_their_ids() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metrics_count_events_stalled_watches_and_expired_leases() {
-    let server = ready(members(&["default"]).remove(0)).await;
+    let server = ready(members(&["default"]).remove(0).with_short_timeouts()).await;
     let is = async |name: &str, count| {
         server.metric(&format!("etcd_debugging_{name}_total")).await == count
     };

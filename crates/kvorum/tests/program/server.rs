@@ -11,6 +11,7 @@ use crate::common::WAIT;
 use crate::common::cluster::{self, Clients as _, NAMES};
 use crate::common::server::{
     Load, Server, assert_has_keys, copy_dir, get, leader, members, put, start_one, start_three,
+    start_three_with_short_timeouts,
 };
 use crate::common::wait::{timed_out, until_ok, wait_until};
 
@@ -79,7 +80,7 @@ async fn a_copied_directory_is_refused_even_if_nobody_dials_it() {
 }
 
 async fn check_copy_is_refused(original: usize) {
-    let mut servers = start_three().await;
+    let mut servers = start_three_with_short_timeouts().await;
     servers[1].kv().put(put("a", "1")).await.expect("put");
     servers[original].kill();
     let mut twin = servers[original].twin();
@@ -124,12 +125,11 @@ async fn a_rolled_back_directory_is_refused() {
 /// Starts a member, and waits for its handshakes with both peers. Only a peer that has seen this
 /// boot can tell the directory from an older copy.
 async fn start_and_meet_peers(server: &mut Server) {
-    let before = server.printed().len();
     server.start_and_wait().await;
-    for peer in ["a", "b", "c"].into_iter().filter(|name| *name != server.name) {
-        let line = format!("established TCP streaming connection with remote peer name={peer}");
-        wait_until(async || server.printed()[before..].contains(&line), || server.printed()).await;
-    }
+    let is_active =
+        |line: &&str| line.starts_with("etcd_network_active_peers") && line.ends_with(" 1");
+    let has_both = async || server.get("/metrics").await.lines().filter(is_active).count() == 2;
+    wait_until(has_both, || server.printed()).await;
 }
 
 /// Starts a member that its peers must refuse: it keeps running, logs `message`, and never serves.

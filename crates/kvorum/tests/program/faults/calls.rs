@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 
 use super::{Watch, assert_fails, stored, write};
-use crate::common::cluster::Clients as _;
+use crate::common::cluster::{Clients as _, long_timeouts};
 use crate::common::server::{get, put};
 use crate::from_etcd::run_line;
 
@@ -20,7 +20,7 @@ const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 
 #[tokio::test]
 async fn an_expired_lease_takes_its_keys_from_all_members() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::start().await?;
+    let cluster = long_timeouts(Cluster::builder()).start().await?;
     let grant = pb::LeaseGrantRequest::new(0, 600);
     let granted = LeaseClient::new(cluster.channel("m2")).lease_grant(grant).await;
     let lease = granted.expect("a lease").get_ref().id;
@@ -35,7 +35,7 @@ async fn an_expired_lease_takes_its_keys_from_all_members() -> Result<(), kvorum
 
 #[tokio::test]
 async fn open_watches_fall_behind_a_compaction() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::start().await?;
+    let cluster = long_timeouts(Cluster::builder()).start().await?;
     for member in ["m1", "m2", "m3"] {
         let mut watch = Watch::open(cluster.channel(member), 0).await;
         assert_eq!(write(&cluster, member, "k", member).await, Ok(()));
@@ -64,7 +64,7 @@ async fn open_watches_fall_behind_a_compaction() -> Result<(), kvorum::Error> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_end_and_faults_need_no_login() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::builder().flag("bcrypt-cost", "4").start().await?;
+    let cluster = long_timeouts(Cluster::builder()).flag("bcrypt-cost", "4").start().await?;
     for line in ["user add root:pw", "user grant-role root root", "auth enable"] {
         run_line(env!("CARGO_BIN_EXE_kvorum").as_ref(), cluster.endpoint("m1")?, line);
     }
@@ -97,7 +97,7 @@ async fn tokens_end_and_faults_need_no_login() -> Result<(), kvorum::Error> {
 
 #[tokio::test]
 async fn connections_are_dropped_at_one_member_or_at_all() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::start().await?;
+    let cluster = long_timeouts(Cluster::builder()).start().await?;
     let mut first = Watch::open(cluster.channel("m1"), 0).await;
     let mut second = Watch::open(cluster.channel("m2"), 0).await;
     assert_eq!(cluster.drop_connections(Some("m1")).await?.as_deref(), Some("m1"));
@@ -112,7 +112,7 @@ async fn connections_are_dropped_at_one_member_or_at_all() -> Result<(), kvorum:
 
 #[tokio::test]
 async fn only_the_next_write_of_a_key_loses_its_answer() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::start().await?;
+    let cluster = long_timeouts(Cluster::builder()).start().await?;
     cluster.lose_answer("k").await?;
     assert_eq!(write(&cluster, "m1", "other", "v").await, Ok(()));
     let refused = cluster.kv("m1").put(pb::PutRequest { lease: 7, ..put("k", "v") }).await;
@@ -140,7 +140,7 @@ async fn only_the_next_write_of_a_key_loses_its_answer() -> Result<(), kvorum::E
 
 #[tokio::test]
 async fn a_client_is_cut_off_until_it_is_healed() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::start().await?;
+    let cluster = long_timeouts(Cluster::builder()).start().await?;
     assert_fails(cluster.cut_client(None).await, "no client is connected");
     assert_fails(cluster.cut_client(Some("ann")).await, "no client has the name");
     let url = cluster.endpoints_for("ann").await?.remove(1);

@@ -5,7 +5,7 @@ use etcd_grpc::etcdserverpb::lease_client::LeaseClient;
 use kvorum::testing::Cluster;
 
 use super::{Watch, write};
-use crate::common::cluster::Clients as _;
+use crate::common::cluster::{Clients as _, long_timeouts};
 use crate::common::server::{get, put};
 use crate::common::wait::eventually;
 use crate::routes::transport::http;
@@ -19,7 +19,7 @@ fn lines(cluster: &Cluster) -> Vec<String> {
 
 #[tokio::test]
 async fn a_lost_answer_is_listed_with_the_next_write_of_its_key() -> Result<(), kvorum::Error> {
-    let cluster = Cluster::start().await?;
+    let cluster = long_timeouts(Cluster::builder()).start().await?;
     cluster.lose_answer("k").await?;
     write(&cluster, "m1", "k", "1").await.expect_err("the answer is lost");
     let applied = r#"applied, but reported as failed: the write of "k" at revision 2"#;

@@ -9,13 +9,14 @@ mod moves;
 use crate::archive::{archive, text, wait_until_archived};
 use crate::bucket::Bucket;
 use crate::common::server::{
-    Load, Server, assert_has_keys, free_port, leader, members, start_all, start_three,
+    Load, Server, assert_has_keys, free_port, leader, members, start_all,
+    start_three_with_short_timeouts,
 };
 use crate::common::wait::until_ok;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_killed_under_load_is_replaced_and_catches_up() {
-    let mut servers = start_three().await;
+    let mut servers = start_three_with_short_timeouts().await;
     let load = Load::start(&servers, 8);
     load.wait_for_puts(200).await;
     let lost = leader(&servers).await;
@@ -51,7 +52,7 @@ async fn wait_until_caught_up(servers: &[Server]) {
 async fn acknowledged_writes_are_restored_after_all_disks_are_lost() {
     let mut bucket = Bucket::start(free_port());
     let url = "s3://bucket";
-    let new = members(&["a", "b", "c"]).into_iter();
+    let new = members(&["a", "b", "c"]).into_iter().map(Server::with_short_timeouts);
     let mut servers: Vec<Server> = new.map(|server| bucket.archive(server, url)).collect();
     start_all(&mut servers).await;
     let load = Load::start(&servers, 8);
