@@ -19,6 +19,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Status};
 
 use crate::common::WAIT;
+use crate::common::wait::{in_time, timed_out};
 use crate::program::{RANGE_STREAM, Step, visit};
 
 const WATCH: &str = "/v3/watch";
@@ -75,12 +76,11 @@ impl Side {
             return self.watch(&step.message, base_revision, request).await;
         }
         let method = if is_stream { "/etcdserverpb.KV/RangeStream" } else { call.method };
-        let answers = match timeout(WAIT, self.call(method, request)).await {
-            Ok(Ok(answers)) => answers,
-            Ok(Err(status)) => {
+        let answers = match in_time(method, self.call(method, request)).await {
+            Ok(answers) => answers,
+            Err(status) => {
                 return json!({"code": status.code() as i32, "message": status.message()});
             }
-            Err(_) => return json!("no answer"),
         };
         let answer = if is_stream { join_parts(&answers) } else { answers.concat() };
         normalize(&call.response.json(&answer).unwrap_or_else(|| "null".into()))
@@ -145,7 +145,7 @@ impl Side {
                 return json!(std::mem::take(&mut stream.events));
             }
         }
-        json!("watches do not catch up")
+        timed_out("the watches do not catch up")
     }
 }
 
@@ -178,10 +178,10 @@ impl Watches {
     /// Records answers until `matches` accepts one, and returns that answer.
     async fn receive_until(&mut self, matches: impl Fn(&Value) -> bool) -> Value {
         loop {
-            let answer = match timeout(WAIT, self.answers.recv()).await {
-                Ok(Some(Ok(answer))) => answer,
-                Ok(Some(Err(status))) => return json!(format!("the stream ends: {status}")),
-                Ok(None) | Err(_) => return json!("no answer on the stream"),
+            let answer = match in_time("an answer on the stream", self.answers.recv()).await {
+                Some(Ok(answer)) => answer,
+                Some(Err(status)) => return json!(format!("the stream ends: {status}")),
+                None => return json!("no answer on the stream"),
             };
             let schema = gateway::call(WATCH).expect("the gateway has the watch path").response;
             let answer = normalize(&schema.json(&answer).unwrap_or_else(|| "null".into()));
