@@ -3,10 +3,9 @@
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
-use crate::common::WAIT;
 use crate::common::server::{get, start_one};
+use crate::common::wait::in_time;
 
 /// The types of HTTP/2 frames.
 const DATA: u8 = 0;
@@ -29,7 +28,7 @@ async fn puts_with_empty_data_frames_share_one_connection() {
     connection.write_all(&preface.concat()).await.expect("write");
     for stream in (0..PUTS).map(|count| 2 * count + 1) {
         connection.write_all(&put(stream)).await.expect("write");
-        timeout(WAIT, read_answer(&mut connection, stream)).await.expect("no timeout");
+        in_time("the answer", read_answer(&mut connection, stream)).await;
     }
     let range = server.kv().range(get("k")).await.expect("read the key").into_inner();
     assert_eq!(range.kvs[0].version, i64::from(PUTS));
