@@ -95,7 +95,9 @@ impl Pair {
         let etcd =
             Etcd::start_in(dir(), &find_binary("ETCD", "etcd"), &find_binary("ETCDCTL", "etcdctl"));
         let dir = dir();
-        let mut server = members(&["default"]).remove(0).at(dir.path().join("data"));
+        // The shortest lease, which is compared, depends on the election timeout.
+        let mut server =
+            members(&["default"]).remove(0).with_short_timeouts().at(dir.path().join("data"));
         server.start_and_wait().await;
         let (real, ours) = (Side::new(&etcd.address), Side::new(&server.address()));
         Self { etcd: real, kvorum: ours, base_revision: 1, processes: (etcd, server, dir) }
