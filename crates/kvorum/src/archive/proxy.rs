@@ -63,12 +63,12 @@ fn matcher(name: &str, url: &str, exceptions: String) -> Result<Matcher, String>
     let builder = || Matcher::builder().all(url.trim_end_matches('/'));
     // `Matcher` ignores a URL that it cannot parse, and takes a part of a password with `@` or `/`
     // for the host.
-    match builder().build().intercept(&Uri::from_static("http://any")) {
+    match builder().build_lossy().intercept(&Uri::from_static("http://any")) {
         Some(proxy)
             if url.matches('@').count()
                 == usize::from(proxy.basic_auth().is_some() || proxy.raw_auth().is_some()) =>
         {
-            Ok(builder().no(exceptions).build())
+            Ok(builder().no(exceptions).build_lossy())
         }
         _ => Err(format!(
             "{name} is not read: write it as http://USER:PASSWORD@HOST:PORT, or with https://. \
