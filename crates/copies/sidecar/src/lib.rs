@@ -24,6 +24,9 @@ use api::sidecar::{FromSidecar, SessionCall, ToSidecar};
 use crate::archive::Archiving;
 use crate::follow::Replica;
 use crate::member::Member;
+pub use crate::runtime::now_ms;
+#[cfg(not(target_arch = "wasm32"))]
+pub use crate::runtime::simulate_clock;
 
 /// The target of log messages that are meant for users. They are shown by default.
 pub const USER_LOG: &str = "news";

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-pub(crate) use platform::{fill_random, now_ms, sleep, spawn};
+pub use platform::now_ms;
+#[cfg(not(target_arch = "wasm32"))]
+pub use platform::simulate_clock;
+pub(crate) use platform::{fill_random, sleep, spawn};
 
 /// Awaits a future; `None` if it times out.
 pub(crate) async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
@@ -28,18 +31,30 @@ pub(crate) fn random<const N: usize>() -> anyhow::Result<[u8; N]> {
 
 #[cfg(not(target_arch = "wasm32"))]
 mod platform {
-    use std::time::{Instant, UNIX_EPOCH};
+    use std::cell::Cell;
+    use std::time::{Duration, UNIX_EPOCH};
 
     pub(crate) use getrandom::fill as fill_random;
     pub(crate) use tokio::spawn;
+    use tokio::time::Instant;
     pub(crate) use tokio::time::sleep;
 
+    thread_local! {
+        /// The time since 1970 at an instant of the runtime, if a test simulates the clock.
+        static SIMULATED: Cell<Option<(Duration, Instant)>> = const { Cell::new(None) };
+    }
+
+    /// Sets the clock of this thread, which from now on follows the paused clock of tokio.
+    pub fn simulate_clock(since_1970: Duration) {
+        SIMULATED.set(Some((since_1970, Instant::now())));
+    }
+
     /// Milliseconds since 1970.
-    pub(crate) fn now_ms() -> u64 {
-        let (real, runtime) = (Instant::now(), tokio::time::Instant::now().into_std());
-        // The two clocks agree, unless a test has paused the runtime's and lets it skip its sleeps.
-        let skipped = runtime.saturating_duration_since(real);
-        let now = UNIX_EPOCH.elapsed().unwrap_or_default() + skipped;
+    pub fn now_ms() -> u64 {
+        let now = match SIMULATED.get() {
+            Some((since_1970, set_at)) => since_1970 + set_at.elapsed(),
+            None => UNIX_EPOCH.elapsed().unwrap_or_default(),
+        };
         u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
     }
 }
@@ -89,7 +104,7 @@ mod platform {
     }
 
     /// Milliseconds since 1970.
-    pub(crate) fn now_ms() -> u64 {
+    pub fn now_ms() -> u64 {
         Date::now() as u64
     }
 }

@@ -105,8 +105,9 @@ mod tests {
         assert_eq!(parse_moment("12"), Ok(RestorePoint::Revision(12)));
         assert_eq!(parse_moment("1970-01-01 00:01:00"), Ok(RestorePoint::Time(60_000)));
         assert_eq!(parse_moment("1970-01-01T00:01:00.5Z"), Ok(RestorePoint::Time(60_500)));
+        let before_ms = now_ms();
         let Ok(RestorePoint::Time(ago)) = parse_moment("10m") else { panic!("no time") };
-        assert!(now_ms().abs_diff(ago).abs_diff(600_000) < 10_000);
+        assert!((before_ms..=now_ms()).contains(&(ago + 600_000)));
         for time in ["T02:31:00+02:30", " 02:31:00 +0230", "T02:01:00,0+02", "T00:00:00-00:01"] {
             let parsed = parse_moment(&format!("1970-01-01{time}"));
             assert_eq!(parsed, Ok(RestorePoint::Time(60_000)), "{time}");

@@ -11,9 +11,10 @@ use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::{Request, Response};
 use api::{Bytes, Message as _};
 use sidecar::archive::{Archive, Rebuilt, RestorePoint, Settings, Sink, parse_keep};
+use sidecar::now_ms;
 use storage::MemDirectory;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::bucket::{Bucket, Bug, Conditions};
 use crate::cluster::{self, Member};
@@ -553,10 +554,4 @@ fn until_ms(member: &Member) -> u64 {
     let Some((_, time)) = status.split_once("archived until ") else { return 0 };
     let time = humantime::parse_rfc3339(time.split(';').next().unwrap()).unwrap();
     time.duration_since(UNIX_EPOCH).unwrap().as_millis() as u64
-}
-
-/// The sidecar's clock: the real one, and the time that was skipped.
-fn now_ms() -> u64 {
-    let skipped = Instant::now().into_std() - std::time::Instant::now();
-    (UNIX_EPOCH.elapsed().unwrap() + skipped).as_millis() as u64
 }

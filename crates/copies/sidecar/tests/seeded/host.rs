@@ -17,10 +17,16 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
+/// The time since 1970 at which each test begins.
+const START: Duration = Duration::from_secs(1_800_000_000);
+
 /// Runs a test with paused time.
 pub(crate) fn run<T>(test: impl Future<Output = T>) -> T {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
-    runtime.enable_time().start_paused(true).build().expect("a runtime").block_on(test)
+    runtime.enable_time().start_paused(true).build().expect("a runtime").block_on(async {
+        sidecar::simulate_clock(START);
+        test.await
+    })
 }
 
 /// The seeds of a test: `KVORUM_TEST_ROUNDS` or else `usual`, from `KVORUM_TEST_SEED` or else 0.
