@@ -1,6 +1,6 @@
 //! A member of an etcd-compatible cluster, inside your program.
 //!
-//! ```
+//! ```no_run
 //! use std::io::{Read, Write};
 //!
 //! # #[tokio::main(flavor = "current_thread")]

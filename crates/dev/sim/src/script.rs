@@ -158,6 +158,7 @@ pub const ALL: &[(&str, &str)] = scripts![
     "mixed-links",
     "move-leader",
     "no-quorum",
+    "hung-sync",
     "old-appends",
     "private",
     "purge-near-quota",

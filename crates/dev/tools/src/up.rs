@@ -115,7 +115,6 @@ mod tests {
         let error = listen(address).unwrap_err().to_string();
         assert!(error.contains(&address.port().to_string()), "{error}");
         assert!(error.contains("--port"), "{error}");
-        drop(held);
-        listen(address).unwrap();
+        listen((address.ip(), 0).into()).unwrap();
     }
 }

@@ -127,17 +127,15 @@ mod tests {
         replace_body(http).into_body()
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_client_that_does_not_read_holds_no_pairs_and_later_gets_all_bytes() {
         let value: Arc<[u8]> = vec![7; 1000].into();
         let answer = answer(&Bytes::from_owner(value.clone()));
         let (expected, body) = (answer.encode_to_vec(), body_of(answer));
-        let released = async {
-            while Arc::strong_count(&value) > 1 {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        tokio::time::timeout(60 * HOLD_TIMEOUT, released).await.expect("the pairs are dropped");
+        tokio::time::sleep(HOLD_TIMEOUT / 2).await;
+        assert!(Arc::strong_count(&value) > 1, "the answer waits for its client");
+        tokio::time::sleep(HOLD_TIMEOUT).await;
+        assert_eq!(Arc::strong_count(&value), 1, "the pairs are dropped");
         let all = body.collect().await.expect("a body");
         assert_eq!(all.trailers().expect("trailers")[Status::GRPC_STATUS], "0");
         let length = (expected.len() as u32).to_be_bytes();

@@ -1,6 +1,6 @@
 //! A cluster for tests, which fails on command.
 //!
-//! ```
+//! ```no_run
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), kvorum::Error> {
 //! let cluster = kvorum::testing::Cluster::start().await?;

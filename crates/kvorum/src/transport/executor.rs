@@ -118,7 +118,7 @@ mod tests {
 
     type Done<T> = oneshot::Sender<T>;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_panic_ends_only_its_call_and_long_calls_get_their_own_task() {
         let (mut calls, (end, ended)) = (Calls::default(), oneshot::channel::<()>());
         let executor = calls.executor();

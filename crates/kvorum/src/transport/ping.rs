@@ -49,7 +49,11 @@ mod tests {
         let first = round_trip(vec![0; 8].into()).expect("a valid timestamp");
         assert!(first >= Duration::from_secs(1));
         let Message::Ping(sent) = pings.next() else { panic!("expected a ping") };
-        assert!(round_trip(sent).expect("a valid timestamp") < Duration::from_secs(1));
+        let second = round_trip(sent).expect("a valid timestamp");
+        assert!(
+            second + Duration::from_secs(1) <= pings.opened.elapsed(),
+            "it counts from the ping"
+        );
         assert_eq!(round_trip(Bytes::new()), None, "a browser may send an unsolicited pong");
         assert_eq!(round_trip(vec![255; 8].into()), None, "a future timestamp is invalid");
         assert_eq!(pings.round_trip(None), None);

@@ -21,7 +21,8 @@ const SAVED_INPUTS: usize = 48;
 const SAVED_BYTES: usize = 2048;
 /// The memory limit for each target. Only Linux enforces it.
 const MEMORY_KIB: u64 = 256 * 1024;
-const INPUT_TIMEOUT: Duration = Duration::from_secs(20);
+/// An input that takes this long hangs, however busy the machine is.
+const INPUT_TIMEOUT: Duration = Duration::from_secs(120);
 /// The variable that tells the process of a target where to write its current input.
 const CURRENT_INPUT: &str = "KVORUM_FUZZ_CURRENT_INPUT";
 

@@ -19,8 +19,9 @@ use crate::server::disk::open_files;
 use crate::transport::queue::Outgoing;
 
 /// A generous timeout, which only a failing test reaches.
-const WAIT: Duration = Duration::from_secs(20);
-const ELECTION_MS: u64 = 2000;
+const WAIT: Duration = Duration::from_secs(120);
+/// No timer decides anything in these tests. The simulator's `hung-sync` has the timeouts.
+const ELECTION_MS: u64 = 300_000;
 
 #[derive(Debug, Default)]
 struct HangState {
@@ -123,7 +124,6 @@ impl SingleMember {
             build: String::new(),
             urls: <_>::default(),
             logins: Logins::new(7),
-            // A leader that gets no CPU for an election timeout steps down, and needs its disk.
             timing: Timing { heartbeat_ms: 10, election_ms: ELECTION_MS, ..Timing::default() },
             limits,
         };
@@ -181,7 +181,6 @@ fn read(serializable: bool) -> Request {
 async fn requests_that_need_no_disk_are_answered_while_it_hangs() {
     let member = SingleMember::start(StorageLimits::NATIVE).await;
     member.directory.hang(Some(""));
-    let started = Instant::now();
     let mut puts = Vec::new();
     for _ in 0..300 {
         puts.push(member.send(put("late")));
@@ -192,15 +191,12 @@ async fn requests_that_need_no_disk_are_answered_while_it_hangs() {
         member.call(request).await.expect("an answer");
     }
     wait_for_report(&member.node).await;
-    for put in puts {
-        let result = timeout(WAIT, put).await.expect("no timeout").expect("no panic");
-        assert_eq!(result, Err(Error::Timeout));
-    }
-    let elapsed = started.elapsed();
-    assert!(elapsed > Duration::from_secs(5), "{elapsed:?}");
+    assert!(puts.iter().all(|put| !put.is_finished()), "a put was answered before its sync");
 
-    // The puts that timed out have taken effect all the same.
     member.directory.hang(None);
+    for put in puts {
+        timeout(WAIT, put).await.expect("no timeout").expect("no panic").expect("an answer");
+    }
     let Ok(Response::Put(put)) = member.call(put("after")).await else { panic!("put failed") };
     assert_eq!(put.header.revision, 303);
 }
