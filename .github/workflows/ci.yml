@@ -1,10 +1,9 @@
-# What .ci/run does, as parallel jobs, on each push and pull request. A release calls this first.
+# What .ci/run does, as parallel jobs, on each push and pull request.
 name: ci
 on:
   push:
     branches: ["**"]
   pull_request:
-  workflow_call:
 permissions:
   contents: read
 jobs:
@@ -19,7 +18,7 @@ jobs:
           - name: rust
             command: |
               cargo test --no-fail-fast || failed=1
-              cargo xtask test --only native,go-modules,fixtures
+              cargo xtask test --only native,checkers,go-modules,fixtures
               test -z "${failed:-}"
           - name: web-ui
             command: cargo xtask test --only browser,wasm,unit,size,imports,hooks

@@ -21,7 +21,8 @@ jobs:
     # Debian has the browsers as packages, which the tests install as root.
     container:
       image: rust:1.95-bookworm
-      options: --init --shm-size 1g
+      # The tests of full disks mount small file systems, which Docker's default profiles forbid.
+      options: --init --shm-size 1g --security-opt seccomp=unconfined --security-opt apparmor=unconfined --cap-add SYS_ADMIN
     timeout-minutes: ${{ inputs.long && 360 || 90 }}
     steps:
       # Some tests build earlier releases.

@@ -1,5 +1,4 @@
-# All long tests, each week and on request. They try new seeds, and some need an idle machine, so no
-# release waits for them.
+# Further seeds and the soak, each week and on request. No release waits for them.
 name: long
 on:
   schedule:
@@ -12,9 +11,23 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        product: [core, server, page, package, stores, mixed, etcd]
+        include:
+          - name: simulator
+            tests: vopr,operator,slow-lines,upkeep,class,guest-writes
+          - name: models
+            tests: mvcc-model,wal-crash,replicas,archives
+          - name: kills
+            tests: native-kill,browser-kill,histories,robustness
+          - name: fuzz-members
+            tests: fuzz-frame,fuzz-command,fuzz-snapshot,fuzz-wal,fuzz-node_follower,fuzz-node_candidate,fuzz-node_leader,fuzz-node_learner
+          - name: fuzz-files
+            tests: fuzz-backup,fuzz-etcd_log,fuzz-archive,fuzz-k8s
+          - name: fuzz-connections
+            tests: fuzz-gateway,fuzz-socket,fuzz-certificate,fuzz-token,fuzz-server_name,fuzz-authority,fuzz-node_authority
+          - name: soak
+            tests: soak,renewals
     uses: ./.github/workflows/job.yml
     with:
       long: true
-      name: ${{ matrix.product }}
-      command: cargo xtask test --long ${{ matrix.product }}
+      name: ${{ matrix.name }}
+      command: cargo xtask test --long ${{ matrix.tests }}

@@ -21,28 +21,17 @@ jobs:
             echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has the version $version."
             exit 1
           fi
-  ci:
-    needs: version
-    uses: ./.github/workflows/ci.yml
-  # The long tests that draw no new seeds, and need no idle machine. long.yml runs all of them.
-  long:
+  prove:
     needs: version
     strategy:
       fail-fast: false
       matrix:
-        test: [mutants, upgrade, next-build, etcd-versions, clients, examples, library, wasm-pack, rustdoc]
+        part: [ci, core, mutants, server, page, classroom, lessons, browsers, package, stores, examples, etcd, kubernetes]
     uses: ./.github/workflows/job.yml
     with:
       long: true
-      name: ${{ matrix.test }}
-      command: cargo xtask test --long ${{ matrix.test }}
-  simulator:
-    needs: version
-    uses: ./.github/workflows/job.yml
-    with:
-      long: true
-      name: simulator
-      command: .ci/fixed-seeds
+      name: ${{ matrix.part }}
+      command: cargo xtask prove ${{ matrix.part }}
   dist:
     needs: version
     strategy:
@@ -69,7 +58,7 @@ jobs:
           name: dist-${{ matrix.os }}
           path: target/dist
   release:
-    needs: [ci, long, simulator, dist]
+    needs: [prove, dist]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

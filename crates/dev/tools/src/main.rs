@@ -56,8 +56,10 @@ enum Command {
     Up(up::Options),
     /// Build, then serve a cluster of Durable Objects until Ctrl-C, as Cloudflare would.
     Edge(edge::Options),
-    /// Run the tests that need Go, Node or a browser. `cargo test` runs the others.
+    /// Run the tests that need real time, Go, Node or a browser. `cargo test` runs the others.
     Test(test::Options),
+    /// Run all tests that a release needs, on one commit. This takes hours, and an idle machine.
+    Prove(test::release::Options),
     /// Run whole clusters in the simulator, from a seed: exits with 127 after a crash, 128 if a
     /// cluster did not recover, 129 if an invariant was violated, 130 if a long run has missed one
     /// of the rare states.
@@ -73,7 +75,7 @@ enum Command {
     Verify,
     /// Format the code, and apply clippy's suggestions.
     Fix,
-    /// Does nothing: cargo and editors need no setup.
+    /// Does nothing, so that only these tools are built.
     #[command(hide = true)]
     Setup,
 }
@@ -99,6 +101,7 @@ fn run_command(command: &Command) -> Result<ExitCode> {
         Command::Up(options) => up::up(options)?,
         Command::Edge(options) => edge::edge(options)?,
         Command::Test(options) => return test::test(options),
+        Command::Prove(options) => return test::release::prove(options),
         Command::Vopr(options) => return vopr::vopr(options),
         Command::DiffEtcd(options) => diff_etcd::diff_etcd(options)?,
         Command::Figures { name } => return test::figures(name.as_deref()),

@@ -4,7 +4,10 @@ use std::fmt;
 use std::ops::AddAssign;
 
 /// What a test prints, once and before its reason, if it cannot run.
-pub(super) const SKIPPED: &str = "SKIPPED: ";
+const SKIPPED: &str = "SKIPPED: ";
+
+/// The reason with which a usual run skips the slow tests in JavaScript.
+const SLOW: &str = "in the long form";
 
 /// Numbers of tests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -28,10 +31,14 @@ impl Counts {
     pub(crate) fn of_cargo(log: &str) -> Self {
         let mut counts = Self::default();
         for line in log.lines().filter(|line| line.trim_start().starts_with("test result:")) {
-            counts.passed += before(line, " passed");
-            counts.failed += before(line, " failed");
+            counts += Self::of_line(line);
         }
         counts.without_skipped(log)
+    }
+
+    /// The counts of a line with `N passed` and `N failed`.
+    pub(super) fn of_line(line: &str) -> Self {
+        Self::new(before(line, " passed"), before(line, " failed"))
     }
 
     /// Counts the results in the lines `# pass 3`, `# fail 0` and `# cancelled 0` of Node.
@@ -45,14 +52,19 @@ impl Counts {
 
     /// Corrects the count of tests that gave up while they ran, which their runner has passed.
     fn without_skipped(self, log: &str) -> Self {
-        let count = after_marker(log, SKIPPED).count() as u64;
+        let count = log.matches(SKIPPED).count() as u64;
         Self { passed: self.passed.saturating_sub(count), skipped: self.skipped + count, ..self }
     }
 }
 
-/// The texts after `marker` in the output of tests, such as the reasons for skipped tests.
-pub(super) fn after_marker<'a>(log: &'a str, marker: &str) -> impl Iterator<Item = &'a str> {
-    log.lines().filter_map(move |line| line.split_once(marker)).map(|(_, text)| text)
+/// Why tests could not run on this machine. Those that are left to a long test are not among them.
+pub(super) fn skip_reasons(log: &str) -> impl Iterator<Item = &str> {
+    log.lines().filter_map(|line| {
+        let is_of_node = line.trim_start().starts_with("ok ") && line.contains(" # SKIP");
+        let of_node = (is_of_node && !line.ends_with(SLOW)).then(|| line.trim_start());
+        let of_go = line.starts_with("--- SKIP").then_some(line);
+        line.split_once(SKIPPED).map(|(_, reason)| reason).or(of_node).or(of_go)
+    })
 }
 
 /// The number of inputs in the fuzzer's line `fuzz NAME: N inputs, …`. Returns 0 for a failed
@@ -84,7 +96,7 @@ impl fmt::Display for Counts {
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, fuzzed};
+    use super::{Counts, fuzzed, skip_reasons};
 
     #[test]
     fn results_of_cargo_are_added_up() {
@@ -105,6 +117,13 @@ mod tests {
     fn results_of_node_are_added_up() {
         let log = "ok 1 - a\n# tests 5\n# pass 3\n# fail 1\n# cancelled 1\n# skipped 0\n";
         assert_eq!(Counts::of_node(log), Counts::new(3, 2));
+    }
+
+    #[test]
+    fn a_slow_test_is_not_one_that_cannot_run() {
+        let log =
+            "ok 1 - a # SKIP in the long form\n    ok 2 - b # SKIP no IPv6\nSKIPPED: no disk\n";
+        assert_eq!(Vec::from_iter(skip_reasons(log)), ["ok 2 - b # SKIP no IPv6", "no disk"]);
     }
 
     #[test]

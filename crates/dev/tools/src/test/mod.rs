@@ -1,13 +1,14 @@
-//! `cargo xtask test`: runs the tests that need more than Rust, step by step.
+//! `cargo xtask test`: runs the tests that need more than Rust, or real time, step by step.
 //!
 //! ```text
 //! needs      tools, prepared before the first step; errors say how to install them
 //! steps      two at a time; the run goes on if one fails; logs in target/test-logs
+//! timeouts   repeated once, alone
 //! failures   printed again at the end
 //! summary    N passed, N failed, N skipped
 //! ```
 
-mod checkpoint;
+mod ci;
 mod count;
 mod etcd_benchmark;
 mod etcd_suite;
@@ -17,10 +18,15 @@ mod figures;
 mod kubernetes;
 mod library;
 mod long;
+pub(crate) mod native;
 mod quote;
+pub(crate) mod release;
+mod report;
 mod robustness;
+mod scripts;
 mod soak;
 mod steps;
+mod timeouts;
 pub(crate) mod tools;
 mod upgrade;
 mod wasm_pack;
@@ -36,6 +42,7 @@ use clap::Args;
 
 use self::count::Counts;
 pub(crate) use self::figures::figures;
+use self::report::Report;
 use self::steps::{Need, STEPS, Step};
 use self::tools::Env;
 use crate::compile::{self, Kind};
@@ -49,9 +56,9 @@ const JOBS: usize = 2;
 
 /// What a run of all steps says first, before it installs anything.
 const NOTICE: &str = "\
-`cargo xtask test` runs the tests that need more than Rust. `cargo test` runs all others.
+`cargo xtask test` runs the tests that need real time or more than Rust. `cargo test` runs the others.
 On two cores it can take half an hour the first time. It installs what is missing of these:
-  with apt-get, if it is root    Chromium and its driver, Node.js, npm, Go, Python
+  with apt-get, if it is root    Chromium and its driver, Node.js, npm, Go, Python, strace
                                  (otherwise it says how to install them)
   with rustup                    the target wasm32-unknown-unknown
   with npm, in the repository    Playwright, Deno, Bun, workerd and other packages for the tests
@@ -65,11 +72,10 @@ pub(crate) struct Options {
     /// Run only these steps, separated by commas.
     #[arg(long, value_name = "NAME", value_delimiter = ',', conflicts_with = "long")]
     only: Vec<String>,
-    /// Run one long test, those of a product, all with `release`, or with `stale` those whose code
-    /// has changed, the stalest first. The results are recorded in tests/long-runs.tsv.
-    #[arg(long, value_name = "NAME")]
-    long: Option<String>,
-    /// How long each long test with several rounds runs; with `stale`, the time for all together.
+    /// Run these long tests, separated by commas. `cargo xtask prove` runs those of a release.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    long: Vec<String>,
+    /// How long each long test with several rounds runs.
     #[arg(long, value_name = "MINUTES", default_value_t = 10, requires = "long")]
     minutes: u32,
     /// Only install and build what the steps need.
@@ -118,9 +124,8 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
         list();
         return Ok(ExitCode::SUCCESS);
     }
-    if let Some(name) = &options.long {
-        let passed = long::run(name, options.minutes.into())?;
-        return Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+    if !options.long.is_empty() {
+        return long::run(&options.long, options.minutes.into());
     }
     let steps = select_steps(&options.only)?;
     if options.only.is_empty() && options.cargo_test_log.is_none() {
@@ -130,34 +135,31 @@ pub(crate) fn test(options: &Options) -> Result<ExitCode> {
     if options.no_run {
         return prepared.ensure_complete().map(|()| ExitCode::SUCCESS);
     }
-    let mut total = Counts::default();
-    let mut failures = Vec::new();
-    let mut add = |name: &str, (counts, result): Outcome| {
-        total += counts;
-        failures.extend(result.err().map(|error| format!("{name}: {error:#}")));
-    };
-    if let Some(log) = &options.cargo_test_log {
-        let (counts, result) = cargo_test(log, options.cargo_test_code);
-        println!("{:12} {counts}", "cargo test");
-        add("cargo test", (counts, result));
+    let (mut report, mut remarks) = (Report::default(), Vec::new());
+    match &options.cargo_test_log {
+        Some(log) => {
+            report += cargo_test(log, options.cargo_test_code);
+            println!("{:12} {}", "cargo test", report.counts);
+        }
+        None => remarks.push("not run: the tests of `cargo test`".to_owned()),
     }
     let start = Instant::now();
-    let jobs = if options.serial { 1 } else { JOBS };
-    for (name, outcome) in run::in_parallel(&steps, jobs, |it| (it.name, run_step(it, &prepared))) {
-        add(name, outcome);
+    report += run_steps(&steps, if options.serial { 1 } else { JOBS }, &prepared);
+    remarks.push(format!("steps: {}, in {} s", steps.len(), start.elapsed().as_secs()));
+    Ok(report.summarize(&remarks))
+}
+
+/// Runs steps, `jobs` at a time. Those that compile run alone, and so do the repeated tests.
+fn run_steps(steps: &[&Step], jobs: usize, prepared: &Prepared) -> Report {
+    let (alone, together): (Vec<&Step>, Vec<&Step>) = steps.iter().partition(|it| it.compiles());
+    let mut report = Report::default();
+    for (steps, jobs) in [(together, jobs), (alone, 1)] {
+        for one in run::in_parallel(&steps, jobs, |step| run_step(step, prepared)) {
+            report += one;
+        }
     }
-    if options.only.is_empty() {
-        long::print_stale();
-    }
-    for failure in &failures {
-        println!("\nFAILED {failure}");
-    }
-    println!("\nsteps: {}, in {} s", steps.len(), start.elapsed().as_secs());
-    if options.cargo_test_log.is_none() {
-        println!("not run: the tests that need only Rust; `cargo test` runs them");
-    }
-    println!("{total}");
-    Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    report.repeat_timeouts();
+    report
 }
 
 /// The outcome of tests whose preparation may fail.
@@ -165,18 +167,21 @@ fn attempt(tests: impl FnOnce() -> Result<Outcome>) -> Outcome {
     tests().unwrap_or_else(|error| (Counts::default(), Err(error)))
 }
 
-/// The outcome of a `cargo test` that has written this log and ended with this code.
-fn cargo_test(log: &Path, code: u8) -> Outcome {
+/// The report of a `cargo test` that has written this log and ended with this code.
+fn cargo_test(log: &Path, code: u8) -> Report {
     let result = if code == 0 { Ok(()) } else { Err(anyhow!("it ended with the code {code}")) };
-    let (counts, result) = steps::evaluate(log, result, Counts::of_cargo);
-    reconcile(counts, result)
+    Report::from(steps::evaluate(log, result, Counts::of_cargo)).named("cargo test")
 }
 
 fn list() {
     for step in STEPS {
         println!("{:12} {}", step.name, step.about);
     }
-    long::print_list();
+    println!("\nfor --long, each with its part of `cargo xtask prove`:");
+    for long in long::LONG_TESTS {
+        let part = release::PARTS.iter().find(|(_, tests)| tests.contains(&long.name));
+        println!("{:20} {:11} {}", long.name, part.map_or("on demand", |it| it.0), long.about);
+    }
 }
 
 /// The steps with these names, or all if there is no name.
@@ -207,6 +212,7 @@ fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
     let env = match need {
         Need::Chromium => tools::chromium()?,
         Need::Firefox => tools::firefox()?,
+        Need::Strace => tools::strace()?,
         Need::WebKit => tools::webkit()?,
         Need::Node => tools::node()?,
         Need::Etcd => tools::etcd()?,
@@ -220,6 +226,7 @@ fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
             let runner = compile::program("examples/wasm-test-runner")?;
             vec![("CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUNNER", runner)]
         }
+        Need::NativeTests => native::build()?,
         Need::Edge => {
             vec![
                 ("WORKERD", edge::workerd()?),
@@ -252,52 +259,36 @@ fn provide(need: Need, kind: Kind, prepared: &mut Prepared) -> Result<()> {
     Ok(())
 }
 
-/// Runs a step and prints a line about it. A failure counts as at least one failed test.
-fn run_step(step: &Step, prepared: &Prepared) -> Outcome {
+/// Runs a step and prints a line about it.
+fn run_step(step: &Step, prepared: &Prepared) -> Report {
     let start = Instant::now();
     let used_before = processor_time::metered();
     run::step("Testing", &format!("{}: {}", step.name, step.about));
     let missing: Vec<_> =
         step.needs.iter().filter_map(|need| prepared.missing.get(need).cloned()).collect();
-    let (counts, result) = if missing.is_empty() {
+    let report = if missing.is_empty() {
         (step.run)(prepared)
     } else {
-        (Counts::default(), Err(anyhow!("could not run: {}", missing.join("\n"))))
+        Report::of_error(anyhow!("could not run: {}", missing.join("\n")))
     };
-    let (counts, result) = reconcile(counts, result);
+    let report = report.named(step.name);
     let used = run::processor_note(processor_time::metered() - used_before);
-    println!("{:12} {counts} in {} s{used}", step.name, start.elapsed().as_secs());
-    (counts, result)
-}
-
-/// Makes a step's counts and its result consistent. The step fails if it returned an error, ran no
-/// test, or had a failed test.
-fn reconcile(mut counts: Counts, result: Result<()>) -> Outcome {
-    let result = match result {
-        Ok(()) if counts.failed > 0 => Err(anyhow!("{} tests failed", counts.failed)),
-        Ok(()) if counts.passed == 0 => Err(anyhow!("no test ran")),
-        result => result,
+    let repeats = match report.timed_out.len() {
+        0 => String::new(),
+        count => format!(", {count} to repeat"),
     };
-    if result.is_err() {
-        counts.failed = counts.failed.max(1);
-    }
-    (counts, result)
+    println!(
+        "{:12} {}{repeats} in {} s{used}",
+        step.name,
+        report.counts,
+        start.elapsed().as_secs()
+    );
+    report
 }
 
 #[cfg(test)]
 mod tests {
-    use anyhow::anyhow;
-
-    use super::{Counts, STEPS, cargo_test, reconcile, root, select_steps};
-
-    #[test]
-    fn no_output_is_a_failure() {
-        assert!(reconcile(Counts::default(), Ok(())).1.is_err());
-        assert!(reconcile(Counts::new(3, 1), Ok(())).1.is_err());
-        let (counts, result) = reconcile(Counts::new(3, 0), Err(anyhow!("crash")));
-        assert_eq!((counts.failed, result.is_err()), (1, true));
-        assert!(reconcile(Counts::ONE, Ok(())).1.is_ok());
-    }
+    use super::{Counts, STEPS, cargo_test, root, select_steps};
 
     #[test]
     fn a_crash_in_cargo_test_is_a_failure() {
@@ -305,9 +296,9 @@ mod tests {
         std::fs::write(&log, "test result: ok. 3 passed; 0 failed\n").unwrap();
         let [passed, crashed] = [0, 101].map(|code| cargo_test(&log, code));
         std::fs::remove_file(&log).unwrap();
-        assert_eq!((passed.0, passed.1.is_ok()), (Counts::new(3, 0), true));
-        assert_eq!((crashed.0, crashed.1.is_ok()), (Counts::new(3, 1), false));
-        assert!(cargo_test(&log, 0).1.is_err(), "without a log, no test ran");
+        assert_eq!((passed.counts, passed.has_passed()), (Counts::new(3, 0), true));
+        assert_eq!((crashed.counts, crashed.has_passed()), (Counts::new(3, 1), false));
+        assert!(!cargo_test(&log, 0).has_passed(), "without a log, no test ran");
     }
 
     #[test]

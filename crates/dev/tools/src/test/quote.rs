@@ -19,7 +19,7 @@ const TAIL_LINES: usize = 80;
 pub(crate) struct Failed<'a> {
     pub(crate) name: &'a str,
     /// The lines of the log about the test.
-    lines: Vec<&'a str>,
+    pub(crate) lines: Vec<&'a str>,
 }
 
 pub(crate) fn failed(log: &str) -> Vec<Failed<'_>> {
@@ -57,9 +57,11 @@ pub(crate) fn quote(log: &str) -> String {
         let lines: Vec<&str> = log.lines().collect();
         return with_bars(&lines[lines.len().saturating_sub(TAIL_LINES)..]);
     }
-    let tests =
-        failed.iter().map(|test| format!("  {}\n{}", test.name, without_middle(&test.lines)));
-    tests.collect::<Vec<_>>().join("\n")
+    failed.iter().map(quote_test).collect::<Vec<_>>().join("\n")
+}
+
+pub(crate) fn quote_test(test: &Failed<'_>) -> String {
+    format!("  {}\n{}", test.name, without_middle(&test.lines))
 }
 
 /// Quotes the first and the last lines.

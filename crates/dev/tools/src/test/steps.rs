@@ -3,16 +3,21 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use super::count::{Counts, SKIPPED, after_marker};
+use super::count::{Counts, skip_reasons};
 use super::quote::{failed, quote};
-use super::{Outcome, Prepared, attempt, checkpoint, tools, watchdog};
+use super::report::Report;
+use super::scripts::{self, Form};
+use super::{Outcome, Prepared, attempt, native, tools, watchdog};
 use crate::compile::{self, Kind};
 use crate::packaging::{hooks, imports, site};
-use crate::{processor_time, root, run, vopr};
+use crate::{root, run};
+
+/// Begins the line about a test that cannot run on this machine.
+pub(super) const SKIPPED_VERB: &str = "Skipped";
 
 /// A step that prints nothing for this long hangs.
 const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
@@ -23,6 +28,7 @@ pub(crate) enum Need {
     /// Chromium and chromedriver.
     Chromium,
     Firefox,
+    Strace,
     /// WebKitGTK, its driver, and a virtual display.
     WebKit,
     /// Node.js and the npm packages.
@@ -50,6 +56,8 @@ pub(crate) enum Need {
     GoProxy,
     /// The wasm tests, and their runner.
     WasmTests,
+    /// The Rust tests of the program, and the Go tests that they run.
+    NativeTests,
 }
 
 /// A step. It returns its counts even if it fails.
@@ -59,11 +67,19 @@ pub(crate) struct Step {
     pub(crate) about: &'static str,
     /// The programs that the step requires.
     pub(crate) needs: &'static [Need],
-    pub(crate) run: fn(&Prepared) -> (Counts, Result<()>),
+    pub(crate) run: fn(&Prepared) -> Report,
+}
+
+impl Step {
+    /// Whether the step's tests compile Go projects, as users do. No other step may run meanwhile.
+    pub(super) fn compiles(&self) -> bool {
+        self.needs.iter().any(|need| matches!(need, Need::Fixtures | Need::GoProxy))
+    }
 }
 
 /// The requirements of tests in a browser.
-pub(crate) const IN_BROWSERS: &[Need] = &[Need::Chromium, Need::Node, Need::Etcd, Need::Site];
+pub(crate) const IN_BROWSERS: &[Need] =
+    &[Need::Chromium, Need::Strace, Need::Node, Need::Etcd, Need::Site];
 
 /// The requirements of clusters with members of every kind.
 pub(super) const MIXED: &[Need] =
@@ -73,92 +89,91 @@ pub(super) const MIXED: &[Need] =
 pub(super) const PACKAGED: &[Need] =
     &[Need::Chromium, Need::Node, Need::Etcd, Need::Site, Need::Package, Need::Edge, Need::Bucket];
 
-/// The tests that only long forms run. Lines that name single tests are for `tests/lib/slow.mjs`.
-const SLOW: &str = "tests/slow.txt";
-
-/// The files of the long test `lessons`, which the other long tests leave out.
-const LESSONS: [&str; 3] =
-    ["page/near_misses.test.mjs", "page/tasks.test.mjs", "page/wander.test.mjs"];
-
 /// All steps. They begin in this order, the longest first, so that all jobs end together.
 pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "browser",
         about: "clusters in tabs, driven by Playwright and the real etcdctl",
         needs: IN_BROWSERS,
-        run: |prepared| step_tests("browser", false, prepared),
+        run: |prepared| scripts::run("browser", Form::Usual, prepared),
     },
     Step {
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
         needs: PACKAGED,
-        run: |prepared| step_tests("package", false, prepared),
+        run: |prepared| scripts::run("package", Form::Usual, prepared),
     },
     Step {
         name: "edge",
         about: "stores and clusters of Durable Objects under workerd",
         needs: PACKAGED,
-        run: |prepared| step_tests("edge", false, prepared),
+        run: |prepared| scripts::run("edge", Form::Usual, prepared),
     },
     Step {
         name: "native",
-        about: "the Rust tests that need the real etcd, which `cargo test` ignores",
-        needs: &[Need::Etcd],
-        run: native,
+        about: "the program in real time, with etcd's clients and beside the real etcd",
+        needs: &[Need::Etcd, Need::NativeTests],
+        run: native::program,
+    },
+    Step {
+        name: "checkers",
+        about: "servers that are killed under load, and random requests beside the real etcd",
+        needs: &[Need::Etcd, Need::NativeTests],
+        run: native::checkers,
     },
     Step {
         name: "mixed",
         about: "members of every kind in one cluster",
         needs: MIXED,
-        run: |prepared| step_tests("mixed", false, prepared),
+        run: |prepared| scripts::run("mixed", Form::Usual, prepared),
     },
     Step {
         name: "go-modules",
         about: "the Go module with the members inside, by `go get` in an empty project",
         needs: &[Need::Node, Need::Etcd, Need::GoProxy],
-        run: |prepared| step_tests("go-modules", false, prepared),
+        run: |prepared| scripts::run("go-modules", Form::Usual, prepared),
     },
     Step {
         name: "node",
         about: "clusters in Node and Deno, on real files, driven by the real etcdctl",
         needs: &[Need::Node, Need::Etcd, Need::Site],
-        run: |prepared| step_tests("node", false, prepared),
+        run: |prepared| scripts::run("node", Form::Usual, prepared),
     },
     Step {
         name: "fixtures",
         about: "the Go module in an empty project, and the wheel in a new virtual environment",
         needs: &[Need::Node, Need::Etcd, Need::Fixtures],
-        run: |prepared| step_tests("fixtures", false, prepared),
+        run: |prepared| scripts::run("fixtures", Form::Usual, prepared),
     },
     Step {
         name: "wasm",
         about: "the node in a browser's Worker, and the web UI's components in its DOM",
         needs: &[Need::Chromium, Need::WasmTests],
-        run: wasm,
+        run: |prepared| wasm(prepared).into(),
     },
     Step {
         name: "size",
         about: "the first load is within its budget",
         needs: &[Need::Site],
-        run: |prepared| check(|| site::sizes(site(prepared)?)?.check()),
+        run: |prepared| check(|| site::sizes(site(prepared)?)?.check()).into(),
     },
     Step {
         name: "unit",
         about: "the page's scripts that need no browser",
         needs: &[Need::Node],
-        run: |prepared| step_tests("unit", false, prepared),
+        run: |prepared| scripts::run("unit", Form::Usual, prepared),
     },
     Step {
         name: "imports",
         about: "the node's wasm imports what worker/imports.txt lists",
         needs: &[Need::Site],
-        run: |prepared| check(|| imports::check(site(prepared)?)),
+        run: |prepared| check(|| imports::check(site(prepared)?)).into(),
     },
     Step {
         name: "hooks",
         about: "the program has none of the simulator's hooks, which the Lab has",
         needs: &[Need::Site],
-        run: |_| check(hooks_are_absent),
+        run: |_| check(hooks_are_absent).into(),
     },
 ];
 
@@ -172,13 +187,6 @@ pub(super) fn check(check: impl FnOnce() -> Result<()>) -> (Counts, Result<()>) 
         Ok(()) => (Counts::ONE, Ok(())),
         Err(error) => (Counts::default(), Err(error)),
     }
-}
-
-fn native(prepared: &Prepared) -> (Counts, Result<()>) {
-    let mut cargo = run::cargo();
-    cargo.args(["test", "--tests", "--no-fail-fast", "--", "--ignored", "--test-threads=3"]);
-    cargo.args(["--skip", super::long::FAULT_CALLS]);
-    logged_step("native", tools::with_env(&mut cargo, &prepared.env), Counts::of_cargo)
 }
 
 fn hooks_are_absent() -> Result<()> {
@@ -197,75 +205,6 @@ pub(super) fn wasm_tests() -> Result<Command> {
 
 fn wasm(prepared: &Prepared) -> Outcome {
     attempt(|| Ok(logged_step("wasm", wasm_tests()?.envs(prepared.env.clone()), Counts::of_cargo)))
-}
-
-/// Runs the JavaScript tests of a step, file by file. With `long`, the slow ones run too.
-pub(super) fn step_tests(name: &str, long: bool, prepared: &Prepared) -> Outcome {
-    attempt(|| {
-        let (mut total, mut errors) = (Counts::default(), Vec::new());
-        for file in step_files(name, long)? {
-            let log = format!("{name}/{}", file.file_prefix().unwrap_or_default().display());
-            let saved = long.then(|| checkpoint::log(name, &file)).transpose()?;
-            if let Some(Ok(text)) = saved.as_ref().map(fs::read_to_string) {
-                run::step("Resuming", &format!("after {log}, which has passed on this code"));
-                total += Counts::of_node(&text);
-                continue;
-            }
-            let (start, mut node) = (Instant::now(), node_tests(prepared, &[file]));
-            let used_before = processor_time::metered();
-            node.env("KVORUM_BROWSER", name).env("KVORUM_LONG", if long { "1" } else { "0" });
-            node.envs(long.then(|| ("KVORUM_TEST_SEED", (vopr::random_seed() >> 20).to_string())));
-            let max_silence = if long { Duration::MAX } else { MAX_SILENCE };
-            let (text, result) = logged_within(max_silence, &log, &mut node, str::to_owned);
-            let counts = Counts::of_node(&text);
-            if let (Some(saved), Ok(())) = (saved, &result) {
-                fs::create_dir_all(checkpoint::dir(name))?;
-                fs::write(saved, text)?;
-            }
-            let used = run::processor_note(processor_time::metered() - used_before);
-            let seconds = start.elapsed().as_secs();
-            run::step(&format!("{seconds} s"), &format!("{log}: {counts}{used}"));
-            total += counts;
-            errors.extend(result.err().map(|error| format!("{error:#}")));
-        }
-        Ok((total, if errors.is_empty() { Ok(()) } else { Err(anyhow!(errors.join("\n"))) }))
-    })
-}
-
-/// The test files of a step. Firefox also runs the files of `tests/page`.
-fn step_files(name: &str, long: bool) -> Result<Vec<PathBuf>> {
-    let dir = match name {
-        "browser" | "lessons" => "page".into(),
-        "firefox" | "unit" | "webkit" => format!("page/{name}"),
-        "edge" => "stores".into(),
-        "node" => "package/node".into(),
-        "fixtures" | "go-modules" => format!("server/{name}"),
-        _ => name.to_owned(),
-    };
-    let mut files = test_files(&root::path("tests").join(dir))?;
-    if name == "firefox" {
-        files.extend(test_files(&root::path("tests/page"))?);
-    }
-    if long {
-        let is_lesson = |file: &Path| LESSONS.iter().any(|it| file.ends_with(it));
-        files.retain(|file| is_lesson(file) == (name == "lessons"));
-    } else {
-        let slow = slow_files(&fs::read_to_string(root::path(SLOW)).context(SLOW)?)?;
-        files.retain(|file| !slow.contains(file));
-    }
-    Ok(files)
-}
-
-/// The files that the list of slow tests names as a whole. Fails if any file in it is missing.
-fn slow_files(list: &str) -> Result<Vec<PathBuf>> {
-    let mut files = Vec::new();
-    for line in list.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let name = line.split_once(": ").map_or(line, |(name, _)| name);
-        let file = root::path("tests").join(name);
-        ensure!(file.is_file(), "{SLOW}: there is no tests/{name}");
-        files.extend((name == line).then_some(file));
-    }
-    Ok(files)
 }
 
 /// A command that runs Node's test runner on these files.
@@ -306,7 +245,11 @@ pub(crate) fn logged<C>(
 }
 
 /// Like [`logged`], for the tests of a usual run: they are ended if they hang.
-fn logged_step<C>(name: &str, command: &mut Command, count: impl Fn(&str) -> C) -> (C, Result<()>) {
+pub(super) fn logged_step<C>(
+    name: &str,
+    command: &mut Command,
+    count: impl Fn(&str) -> C,
+) -> (C, Result<()>) {
     logged_within(MAX_SILENCE, name, command, count)
 }
 
@@ -333,8 +276,8 @@ pub(super) fn evaluate<C>(
     for test in failed(&log) {
         run::step("Failed", test.name);
     }
-    for text in after_marker(&log, SKIPPED) {
-        run::step("Skipped", text);
+    for text in skip_reasons(&log) {
+        run::step(SKIPPED_VERB, text);
     }
     let result = result
         .map_err(|error| anyhow!("{error:#}\n{}\n  (full log: {})", quote(&log), path.display()));
@@ -349,7 +292,7 @@ fn run_into(command: &mut Command, log: &Path, max_silence: Duration) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use super::{Counts, STEPS, logged, slow_files, step_files, test_files};
+    use super::{Counts, STEPS, logged, test_files};
     use crate::run;
 
     #[test]
@@ -367,14 +310,6 @@ mod tests {
         let (counts, result) = logged("self-test", command.args(["-c", script]), Counts::of_cargo);
         assert_eq!(counts, Counts::new(2, 1));
         assert!(result.unwrap_err().to_string().contains("| test result: FAILED"));
-    }
-
-    #[test]
-    fn only_long_forms_run_slow_files() {
-        let count = |long| step_files("browser", long).unwrap().len();
-        assert!(count(false) < count(true));
-        assert!(slow_files("# why\npage/keys.test.mjs: a test\n").unwrap().is_empty());
-        assert!(slow_files("page/missing.test.mjs: a test").is_err());
     }
 
     #[test]

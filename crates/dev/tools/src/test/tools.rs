@@ -36,6 +36,14 @@ pub(crate) fn chromium() -> Result<Env> {
     Ok(vec![("CHROMIUM", browser), ("CHROMEDRIVER", driver)])
 }
 
+/// strace, with which a test counts the syncs of a browser. Only Linux has it.
+pub(super) fn strace() -> Result<Env> {
+    if cfg!(target_os = "linux") {
+        find_or_install("STRACE", &["strace"], "strace", &["strace"])?;
+    }
+    Ok(Env::new())
+}
+
 /// Firefox, which needs no driver.
 pub(crate) fn firefox() -> Result<Env> {
     let browser =

@@ -20,6 +20,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{CargoOpt, Metadata, MetadataCommand};
 
+use crate::test::native;
 use crate::{compile, mutants, root, run};
 
 type Check = (&'static str, fn() -> Result<()>);
@@ -70,12 +71,12 @@ pub(crate) fn verify() -> Result<ExitCode> {
 /// reference, formats the code, and applies clippy's suggestions.
 pub(crate) fn fix() -> Result<ExitCode> {
     // These tests have the compiled values. Naming their package would compile libraries again.
-    let tests = ["test", "--quiet", "--lib", "javascript::"];
+    let tests = ["test", "--quiet", "--tests", "javascript::"];
     run::run(run::cargo().args(tests).env("UPDATE_GOLDENFILES", "1"))?;
     reference::write()?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
-    let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged", "--all-targets"];
-    run::run(run::cargo().args(clippy))?;
+    let clippy = ["clippy", "--fix", "--allow-dirty", "--allow-staged"];
+    run::run(run::cargo().args(clippy).args(all_targets()))?;
     run::run(run::cargo().args(["fmt", "--all"]))?;
     scripts::format()?;
     Ok(ExitCode::SUCCESS)
@@ -86,7 +87,12 @@ fn format() -> Result<()> {
 }
 
 fn clippy() -> Result<()> {
-    run::run(run::cargo().args(["clippy", "--all-targets", "--", "-D", "warnings"]))
+    run::run(run::cargo().arg("clippy").args(all_targets()).args(["--", "-D", "warnings"]))
+}
+
+/// The native targets, with the test programs that `cargo test` leaves out.
+fn all_targets() -> impl Iterator<Item = &'static str> {
+    ["--all-targets"].into_iter().chain(native::TARGETS)
 }
 
 fn clippy_wasm() -> Result<()> {

@@ -71,14 +71,14 @@ async fn in_rust_a_lock_must_be_fenced() -> Result<()> {
 #[test]
 #[ignore = "needs Go: cargo xtask test"]
 fn in_go_a_watch_must_list_again() {
-    let run = |test| output(&mut go_test("./server/client-bugs", test));
+    let run = |test| output(&mut go_test("client-bugs", test));
     assert_only_the_wrong_client_fails(run("Wrong"), "the cache lacks b", run("Right"));
 }
 
 #[test]
 #[ignore = "needs Go: cargo xtask test"]
 fn the_go_client_elects_two_leaders() {
-    let ran = output(&mut go_test("./server/client-bugs", "OneLeader"));
+    let ran = output(&mut go_test("client-bugs", "OneLeader"));
     assert!(ran.code == Some(1) && ran.out.contains("two leaders:"), "{ran:?}");
 }
 
@@ -96,8 +96,7 @@ fn in_python_a_counter_must_not_retry_blindly() {
 #[test]
 #[ignore = "needs the real etcd: cargo xtask test"]
 fn the_go_client_sees_the_same_errors_as_with_etcd() {
-    let ran =
-        output(go_test("./server/faults", "SameErrors").env("ETCD", find_binary("ETCD", "etcd")));
+    let ran = output(go_test("faults", "SameErrors").env("ETCD", find_binary("ETCD", "etcd")));
     // The differences come first, because a report quotes only the ends of a long output.
     let differences: Vec<_> = ran.out.lines().filter(|line| line.contains(", and not ")).collect();
     let has_passed = ran.code == Some(0) && ran.out.contains("--- PASS");
@@ -123,12 +122,14 @@ fn assert_only_the_wrong_client_fails(wrong: CommandOutput, reason: &str, right:
     assert!(right.code == Some(0) && !right.out.contains("no tests to run"), "{right:?}");
 }
 
-/// `kvorum test -- go test`, with the settings by which etcd was built, so that Go's cache is used.
+/// `kvorum test` around a test of this Go package, which `cargo xtask test` has compiled.
 fn go_test(package: &str, test: &str) -> Command {
-    let go = std::env::var("GO").unwrap_or_else(|_| "go".into());
-    let flags = ["-v", "-count=1", "-trimpath", "-vet=off", "-timeout=5m", "-run", test];
-    let mut command = kvorum(&[&["test", "--", &go, "test", package], &flags[..]].concat());
-    command.current_dir(tests()).env("GOTOOLCHAIN", "local").env("CGO_ENABLED", "0");
+    let dir =
+        std::env::var("KVORUM_GO_TESTS").expect("run this by `cargo xtask test --only native`");
+    let program = format!("{dir}/{package}.test");
+    let flags = ["-test.v", "-test.timeout=5m", "-test.run", test];
+    let mut command = kvorum(&[&["test", "--", &program], &flags[..]].concat());
+    command.current_dir(tests().join("server").join(package));
     command
 }
 

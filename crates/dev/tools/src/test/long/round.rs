@@ -1,18 +1,34 @@
 //! Runs one round of a long test. Its passed count is in the test's unit.
 
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::Result;
 
 use crate::test::count::{self, Counts};
+use crate::test::native::FAULT_CALLS;
+use crate::test::report::Report;
+use crate::test::scripts::{self, Form};
 use crate::test::steps::{Need, logged, node_tests, test_files};
-use crate::test::{Outcome, Prepared, attempt, tools};
+use crate::test::{Outcome, Prepared, attempt, ci, tools};
 use crate::{compile, root, run, vopr};
 
-/// The module of the long test `fault-calls`, which the step `native` skips.
-pub(crate) const FAULT_CALLS: &str = "faults::every_call::";
+/// The arguments of the simulator in the long test `fixed-seeds`.
+const FIXED_SEEDS: [&str; 7] = [
+    "runs 1500",
+    "operator runs 200",
+    "impostors runs 200",
+    "slow-lines runs 128",
+    "upkeep runs 48",
+    "class runs 100",
+    "guest-writes runs 150",
+];
 
-pub(super) enum Round {
+pub(crate) enum Round {
+    /// `.ci/run`.
+    Ci,
+    /// The long form of the JavaScript tests with the test's name.
+    Scripts(&'static [Need]),
     /// The only round: a second one would repeat it.
     Once(&'static [Need], fn(&Prepared) -> Outcome),
     /// A minute or two with new seeds.
@@ -27,26 +43,44 @@ pub(super) enum Round {
 
 impl Round {
     pub(super) fn needs(&self) -> &'static [Need] {
-        if let Self::Once(needs, _) | Self::Many(needs, _) = self { needs } else { &[] }
+        match self {
+            Self::Scripts(needs) | Self::Once(needs, _) | Self::Many(needs, _) => needs,
+            Self::Ci | Self::Simulator(_) | Self::Fuzz | Self::FuzzProgram => &[],
+        }
     }
 
-    pub(super) fn run(&self, name: &str, prepared: &Prepared, minutes: u64) -> Outcome {
+    /// Whether a further round would try something new.
+    pub(crate) fn repeats(&self) -> bool {
+        !matches!(self, Self::Ci | Self::Scripts(_) | Self::Once(..))
+    }
+
+    pub(super) fn run(
+        &self,
+        name: &str,
+        prepared: &Prepared,
+        first_seed: u64,
+        duration: Duration,
+    ) -> Report {
         let (log, target) = (format!("long-{name}"), name.trim_start_matches("fuzz-"));
         let fuzz = |args: String| {
             let mut cargo = cargo_test(&format!("{args} --nocapture"));
             cargo.env("KVORUM_FUZZ_SECONDS", "60").env("KVORUM_FUZZ_KEEP", "1");
             logged(&log, &mut cargo, |log| Counts::new(count::fuzzed(log), 0))
         };
-        match self {
+        let outcome = match self {
+            Self::Ci => return ci::run(),
+            Self::Scripts(_) => return scripts::run(name, Form::Long { first_seed }, prepared),
             Self::Once(_, run) | Self::Many(_, run) => run(prepared),
             Self::Simulator(args) => attempt(|| {
-                let [minutes, seed] = [minutes.max(1), vopr::random_seed()].map(|n| n.to_string());
+                let minutes = (duration.as_secs() / 60).max(1);
+                let [minutes, seed] = [minutes, vopr::random_seed()].map(|n| n.to_string());
                 let mut vopr = run::command(compile::program("vopr")?);
                 Ok(logged(&log, vopr.args(*args).args(["minutes", &minutes, "from", &seed]), runs))
             }),
             Self::Fuzz => fuzz(format!("--test=fuzz -- --exact {target}")),
             Self::FuzzProgram => fuzz(format!("--lib -- ::fuzz::{target}")),
-        }
+        };
+        outcome.into()
     }
 }
 
@@ -66,7 +100,8 @@ pub(super) fn cargo(name: &str, tests: Result<Command>) -> Outcome {
 pub(super) fn cases(args: &str, cases: u64) -> Outcome {
     let mut tests = cargo_test(args);
     tests.envs(["PROPTEST_CASES", "KVORUM_TEST_ROUNDS"].map(|name| (name, cases.to_string())));
-    tests.env("KVORUM_TEST_SEED", vopr::random_seed().to_string());
+    let seed = vopr::random_seed().to_string();
+    tests.envs(["PROPTEST_RNG_SEED", "KVORUM_TEST_SEED"].map(|name| (name, &seed)));
     let (counts, result) = cargo(args.rsplit([' ', '=']).next().unwrap_or(args), Ok(tests));
     (Counts { passed: counts.passed * cases, ..counts }, result)
 }
@@ -74,6 +109,23 @@ pub(super) fn cases(args: &str, cases: u64) -> Outcome {
 pub(super) fn fault_calls(prepared: &Prepared) -> Outcome {
     let mut tests = cargo_test(&format!("--test=program -- --ignored {FAULT_CALLS}"));
     logged("long-fault-calls", tools::with_env(&mut tests, &prepared.env), Counts::of_cargo)
+}
+
+/// Runs each simulation with the seeds from 0 on, so that a commit always gets the same result.
+pub(super) fn fixed_seeds() -> Outcome {
+    attempt(|| {
+        let (vopr, mut total, mut result) = (compile::program("vopr")?, Counts::default(), Ok(()));
+        for args in FIXED_SEEDS {
+            run::step("Simulating", args);
+            let mut command = run::command(&vopr);
+            command.args(args.split(' ')).args(["from", "0"]);
+            let log = format!("long-fixed-seeds/{}", args.replace(' ', "-"));
+            let (counts, outcome) = logged(&log, &mut command, runs);
+            total += counts;
+            result = result.and(outcome);
+        }
+        Ok((total, result))
+    })
 }
 
 pub(super) fn mutants() -> Outcome {
@@ -95,7 +147,11 @@ pub(super) fn kubectl(prepared: &Prepared) -> Outcome {
 
 pub(super) fn histories(prepared: &Prepared) -> Outcome {
     let mut node = node_tests(prepared, &[root::path("tests/mixed/histories.test.mjs")]);
-    logged("long-mixed", node.env("KVORUM_ROUNDS", "5").env_remove("KVORUM_SEED"), Counts::of_node)
+    logged(
+        "long-histories",
+        node.env("KVORUM_ROUNDS", "5").env_remove("KVORUM_SEED"),
+        Counts::of_node,
+    )
 }
 
 pub(super) fn browser_kill(prepared: &Prepared) -> Outcome {
