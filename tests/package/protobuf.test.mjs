@@ -92,7 +92,21 @@ function randomCalls(seed) {
   };
 }
 
-const outcome = (answer) => answer.catch(({ name, code, message }) => ({ name, code, message }));
+/** A copy of an answer, with the bytes of each value that is not text. */
+function readable(part) {
+  if (typeof part !== 'object' || ArrayBuffer.isView(part)) return part;
+  const read = (field) => {
+    try {
+      return readable(part[field]);
+    } catch ({ bytes }) {
+      return { bytes };
+    }
+  };
+  return Object.fromEntries(Object.keys(part).map((field) => [field, read(field)]));
+}
+
+const outcome = (answer) =>
+  answer.then(readable, ({ name, code, message }) => ({ name, code, message }));
 
 test('random calls have the same answers and errors as in JSON', async (t) => {
   const [direct, other] = [await open(t), await open(t)];

@@ -5,7 +5,7 @@
 //! method, declare it as the package's `index.d.ts` does. Pass options as structs: a Rust map would
 //! become a JavaScript `Map`, not an object.
 //!
-//! Keys and values are text here. A read replaces bytes that are not UTF-8, so for binary data, add
+//! Keys and values are text here. A value that is not UTF-8 cannot be read, so for binary data, add
 //! the package's option `bytes` to the reads.
 
 use std::fmt;

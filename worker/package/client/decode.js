@@ -1,6 +1,7 @@
 // Decodes the answers of etcd's KV service: from protobuf here, and from JSON in messages.js.
 
 import { deleteResponse, getResponse, putResponse, txnResponse } from './messages.js';
+import { withText } from './text.js';
 import { Reader } from './wire.js';
 
 /** @import { KeyValue } from '../index.js' */
@@ -119,7 +120,8 @@ function pair(reader, { asBytes, prefixBytes }) {
     else if (field === 2) kv.createRevision = reader.integer();
     else if (field === 3) kv.modRevision = reader.integer();
     else if (field === 4) kv.version = reader.integer();
-    else if (field === 5) kv.value = asBytes ? reader.bytes() : reader.text();
+    else if (field === 5 && asBytes) kv.value = reader.bytes();
+    else if (field === 5) withText(kv, reader.view());
     else if (field === 6) kv.lease = String(reader.bigint());
     else reader.skip();
   }

@@ -4,6 +4,7 @@ import { endOfPrefix, toBytes, toText } from './bytes.js';
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { checkRange, shown } from './options.js';
+import { withText } from './text.js';
 import { typed } from './values.js';
 
 /**
@@ -86,7 +87,7 @@ export class Listing {
     for await (const page of this.#pages()) {
       for (const raw of page) {
         signal?.throwIfAborted();
-        const kv = bytes ? raw : { ...raw, key: toText(raw.key), value: toText(raw.value) };
+        const kv = bytes ? raw : withText({ ...raw, key: toText(raw.key) }, raw.value);
         yield typed(kv, keysOnly ? undefined : as);
       }
     }

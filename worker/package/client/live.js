@@ -19,7 +19,8 @@ import { Overlay } from './overlay.js';
 import { Retries } from './retries.js';
 import { anySignal, withSignals } from './signals.js';
 import { REAL_TIME } from './time.js';
-import { typed } from './values.js';
+import { exactValue } from './values.js';
+import { IS_WORKER } from './worker-requests.js';
 
 /** @import { KeyValue, LiveOptions, LiveStatus, ValueType, WatchEvent } from '../index.js' */
 /** @import { Calls } from './calls.js' */
@@ -544,7 +545,7 @@ export class Live {
     if (bytes) return kv;
     const key = toText(kv.key);
     try {
-      return typed({ ...kv, key, value: toText(kv.value) }, as);
+      return { ...kv, key, value: exactValue(key, kv.value, { as }) };
     } catch (error) {
       queueMicrotask(() => onError(Object.assign(/** @type {Error} */ (error), { key })));
       return undefined;

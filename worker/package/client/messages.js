@@ -1,20 +1,22 @@
 // From the answers in etcd's JSON to what a caller gets.
 
 import { fromBase64, toText } from './bytes.js';
+import { withText } from './text.js';
 
 /** A pair as callers see it. JSON leaves out what is 0 or empty. */
-export function pair(kv, { asBytes, prefixBytes }) {
+export function pair(kv, { asBytes, prefixBytes }, first) {
   const [key, value] = [fromBase64(kv.key ?? '').slice(prefixBytes), fromBase64(kv.value ?? '')];
   const shown = {
+    ...first,
     key: asBytes ? key : toText(key),
-    value: asBytes ? value : toText(value),
+    value,
     createRevision: Number(kv.create_revision ?? 0),
     modRevision: Number(kv.mod_revision ?? 0),
     version: Number(kv.version ?? 0),
   };
   // More than a number of JavaScript can hold.
   if (kv.lease && kv.lease !== '0') shown.lease = kv.lease;
-  return shown;
+  return asBytes ? shown : withText(shown, value);
 }
 
 const revisionOf = (response) => Number(response.header?.revision ?? 0);
@@ -49,10 +51,9 @@ export const txnResponse = (response, form) => ({
   }),
 });
 
-export const eventOf = (event, form) => ({
-  type: event.type === 'DELETE' ? 'delete' : 'put',
-  ...pair(event.kv, form),
-  ...before(event.prev_kv, form),
-});
+export const eventOf = (event, form) => Object.assign(
+  pair(event.kv, form, { type: event.type === 'DELETE' ? 'delete' : 'put' }),
+  before(event.prev_kv, form),
+);
 
 export { revisionOf };

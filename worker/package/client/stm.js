@@ -37,6 +37,8 @@ class Attempt {
    * that has expired.
    */
   isOutdated = false;
+  /** Whether the function has returned, so that a further write would be lost. */
+  #hasReturned = false;
 
   /**
    * @param {Client} etcd
@@ -45,6 +47,18 @@ class Attempt {
   constructor(etcd, signal) {
     this.#etcd = etcd;
     this.#signal = signal;
+  }
+
+  /**
+   * @template T
+   * @param {(tx: any) => T | Promise<T>} work
+   */
+  async run(work) {
+    try {
+      return await work(this);
+    } finally {
+      this.#hasReturned = true;
+    }
   }
 
   /**
@@ -74,13 +88,23 @@ class Attempt {
   put(key, value, given = {}) {
     const { as, ...options } = checkOptions('a put in stm', given);
     const data = as ? as.encode(value) : value;
-    this.#written.set(keyOf(key), { operation: { put: [key, data, options] }, value: data });
+    this.#write(key, { operation: { put: [key, data, options] }, value: data });
   }
 
   /** @param {string} key @param {object} [options] */
   delete(key, options = {}) {
     checkOptions('a delete in stm', options);
-    this.#written.set(keyOf(key), { operation: { delete: key } });
+    this.#write(key, { operation: { delete: key } });
+  }
+
+  /** @param {string} key @param {{ operation: Operation, value?: Data }} write */
+  #write(key, write) {
+    if (this.#hasReturned) {
+      throw new TypeError(
+        `the function of stm has returned before this write of ${JSON.stringify(key)}: await all its work, and use for…of instead of forEach`,
+      );
+    }
+    this.#written.set(keyOf(key), write);
   }
 
   /** Writes all changes if the keys that were read are unchanged. Returns whether they were. */
@@ -157,7 +181,7 @@ export async function stm(etcd, work, { signal }, time, checkAuthor) {
   for (;;) {
     const attempt = new Attempt(etcd, signal);
     try {
-      const result = await work(attempt);
+      const result = await attempt.run(work);
       checkAuthor();
       if (await attempt.commit()) return result;
     } catch (error) {

@@ -2,6 +2,8 @@
 
 import { BLOB_ADVICE, isBlob } from './blobs.js';
 import { toBytes, toText } from './bytes.js';
+import { tagOf } from './option-types.js';
+import { exactText, lacksText, strictText } from './text.js';
 
 /** @import { Data, KeyValue, Watch } from '../index.js' */
 
@@ -13,13 +15,36 @@ import { toBytes, toText } from './bytes.js';
  *
  * @param {string | Uint8Array} data
  */
-const textOf = (data) => (ArrayBuffer.isView(data) ? toText(data) : data);
+const textOf = (data) => (ArrayBuffer.isView(data) ? strictText(data) : data);
+
+/**
+ * The advice for each type whose contents `JSON.stringify` would drop.
+ *
+ * @type {Record<string, string | undefined>}
+ */
+const NOT_IN_JSON = {
+  Map: 'convert it with Object.fromEntries',
+  Set: 'convert it with Array.from',
+  Promise: 'await it',
+  WeakMap: 'leave it out',
+  WeakSet: 'leave it out',
+  ArrayBuffer: 'put it without the option as',
+};
+
+/** @param {string} field @param {unknown} value after its `toJSON` */
+function refuseLosses(field, value) {
+  if (typeof value !== 'object' || value === null) return value;
+  const place = field ? ` in the field ${JSON.stringify(field)}` : '';
+  if (isBlob(value)) throw new TypeError(`JSON has none of the contents${place}. ${BLOB_ADVICE}`);
+  const advice = NOT_IN_JSON[tagOf(value)];
+  if (advice) throw new TypeError(`JSON cannot encode the ${tagOf(value)}${place}: ${advice}`);
+  return value;
+}
 
 /** @type {ValueType} */
 export const json = {
   encode(value) {
-    if (isBlob(value)) throw new TypeError(`JSON has none of the contents. ${BLOB_ADVICE}`);
-    const text = JSON.stringify(value);
+    const text = JSON.stringify(value, refuseLosses);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
     return text;
   },
@@ -44,57 +69,47 @@ export const number = {
 };
 
 /**
- * Converts the value in a pair to this type.
+ * Converts the value in a pair to this type, in place. The error has the value in `bytes`, so that
+ * the caller can still recover it.
  *
  * @param {Pair} kv
  * @param {ValueType | undefined} as
  */
 export function typed(kv, as) {
-  if (!as) return kv;
+  if (as && !lacksText(kv)) kv.value = decoded(kv, as);
+  return kv;
+}
+
+/** @param {Pick<Pair, 'key' | 'value'>} kv @param {ValueType} as */
+function decoded({ key, value }, as) {
   try {
-    return { ...kv, value: as.decode(kv.value) };
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : error;
+    return as.decode(value);
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : cause;
     const isOwnType = as !== json && as !== number;
     const hint =
-      isOwnType && typeof kv.value !== 'string' ? '; with bytes: true, decode gets bytes' : '';
-    throw new TypeError(`the value of ${textOf(kv.key)} is of another type: ${reason}${hint}`, {
-      cause: error,
-    });
+      isOwnType && typeof value !== 'string' ? '; with bytes: true, decode gets bytes' : '';
+    const message = `the value of ${toText(toBytes(key))} is of another type: ${reason}${hint}`;
+    throw Object.assign(new TypeError(message, { cause }), { bytes: toBytes(value) });
   }
 }
 
 /**
- * Converts the bytes of a value as the options specify, and throws if that would lose data. The
- * error has the original bytes, so that the caller can still recover them.
+ * Converts the bytes of a value as the options specify, and throws if that would lose data.
  *
  * @param {Data} key
  * @param {Uint8Array} bytes
  * @param {{ bytes?: boolean, as?: ValueType }} options
  */
-export function exactValue(key, bytes, options) {
-  const name = toText(toBytes(key));
-  try {
-    const value = options.bytes ? bytes : exactText(name, bytes);
-    return typed(/** @type {Pair} */ ({ key: name, value }), options.as).value;
-  } catch (error) {
-    throw Object.assign(/** @type {TypeError} */ (error), { bytes });
-  }
-}
-
-/** @param {string} key @param {Uint8Array} bytes */
-function exactText(key, bytes) {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch (cause) {
-    throw new TypeError(`the value of ${key} is not text in UTF-8: pass { bytes: true }`, {
-      cause,
-    });
-  }
+export function exactValue(key, bytes, { bytes: asBytes, as }) {
+  const name = typeof key === 'string' ? key : toText(toBytes(key));
+  const value = asBytes ? bytes : exactText(name, bytes);
+  return as ? decoded({ key, value }, as) : value;
 }
 
 /**
- * Converts the values in an answer to this type.
+ * Converts the values in an answer to this type. A write has been applied even if that fails, and
+ * its answer may have the only copy of many values. So the error has that answer in `response`.
  *
  * @template {{ kvs?: Pair[], prevKv?: Pair, prevKvs?: Pair[] }} Answer
  * @param {Answer} answer
@@ -104,12 +119,14 @@ function exactText(key, bytes) {
 export function typedAnswer(answer, as) {
   if (!as) return answer;
   const { kvs, prevKv, prevKvs } = answer;
-  return {
-    ...answer,
-    ...(kvs && { kvs: kvs.map((kv) => typed(kv, as)) }),
-    ...(prevKv && { prevKv: typed(prevKv, as) }),
-    ...(prevKvs && { prevKvs: prevKvs.map((kv) => typed(kv, as)) }),
-  };
+  const pairs = (kvs ?? prevKvs ?? (prevKv ? [prevKv] : [])).filter((kv) => !lacksText(kv));
+  try {
+    const values = pairs.map((kv) => decoded(kv, as));
+    pairs.forEach((kv, index) => (kv.value = values[index]));
+  } catch (error) {
+    throw kvs ? error : Object.assign(/** @type {TypeError} */ (error), { response: answer });
+  }
+  return answer;
 }
 
 /**
@@ -125,10 +142,8 @@ export function typedWatch(watch, as) {
     close: () => watch.close(),
     async *[Symbol.asyncIterator]() {
       for await (const event of watch) {
-        const { type } = event;
-        const prevKv = event.prevKv && typed(event.prevKv, as);
-        const { value } = type === 'put' ? typed(event, as) : { value: undefined };
-        yield { ...event, value, ...(prevKv && { prevKv }) };
+        if (event.prevKv) typed(event.prevKv, as);
+        yield event.type === 'put' ? typed(event, as) : Object.assign(event, { value: undefined });
       }
     },
   };

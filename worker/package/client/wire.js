@@ -216,7 +216,13 @@ export class Reader {
     return new Uint8Array(this.#message.subarray(start, this.#offset));
   }
 
-  /** Reads bytes as text. What is no UTF-8 becomes U+FFFD. */
+  /** Reads bytes that still belong to the message. */
+  view() {
+    const start = this.#pass();
+    return this.#message.subarray(start, this.#offset);
+  }
+
+  /** Reads a key as text. What is no UTF-8 becomes U+FFFD. */
   text(skipped = 0) {
     const start = this.#pass() + skipped;
     return toText(this.#message.subarray(start, this.#offset));

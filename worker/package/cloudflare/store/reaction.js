@@ -288,8 +288,8 @@ export class Reaction {
       const lacksPrevious = !before && (type === 'DELETE' || Number(kv.version) > 1);
       if (lacksPrevious && this.cursor.gapAt !== revision) await this.#deliverGap();
       this.#key = kv.key.length <= KEY_CHARACTERS ? kv.key : undefined;
-      const change = changeOf(kv.key, type === 'DELETE' ? undefined : kv, before);
-      await this.#deliver({ ...change, ...cause, revision });
+      const now = type === 'DELETE' ? undefined : kv;
+      await this.#deliver(changeOf(kv.key, now, before, { ...cause, revision }));
       const following = events[index + 1]?.kv.mod_revision;
       const isLast = following ? following !== kv.mod_revision : !isFragment;
       const within = { next: revision, done: this.#delivered, gapAt: this.cursor.gapAt };

@@ -6,6 +6,7 @@ import { toBase64, toBytes, toText } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { FLAG } from '../../client/option-types.js';
 import { checkOptions } from '../../client/options.js';
+import { exactText } from '../../client/text.js';
 import { bytesOf } from './calls.js';
 
 /** The most keys that a rule may read for one write. */
@@ -24,7 +25,7 @@ export function readKey(key, options = {}) {
   checkOptions('readKey', options, { bytes: FLAG });
   const bytes = toBytes(key);
   const value = bytes.length > 0 ? current.read(toBase64(bytes)) : undefined;
-  return value && !options.bytes ? toText(value) : value;
+  return value && !options.bytes ? exactText(toText(bytes), value) : value;
 }
 
 /** The keys that a rule reads for one write. All keys are in base64. */

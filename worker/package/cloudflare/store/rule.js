@@ -9,6 +9,7 @@
 // check is repeated.
 
 import { toText } from '../../client/bytes.js';
+import { withText } from '../../client/text.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { DELETE, PUT, TXN, bytesOf, resultOf } from './calls.js';
 import { shortensLife } from './lease-change.js';
@@ -118,21 +119,27 @@ function guardOf({ range: { key, range_end } = {}, kvs }, revision) {
  * @param {string} key in base64
  * @param {Message | undefined} now the put or pair with the new value; undefined for a deletion
  * @param {Message | undefined} before the pair with the previous value, if there was one
+ * @param {Fields} fields further ones
+ * @template {object} Fields
  */
-export function changeOf(key, now, before) {
+export function changeOf(key, now, before, fields) {
   const [value, previous] = [now, before].map((pair) => pair && bytesOf(pair.value));
   const bytes = { key: bytesOf(key), value, previous };
-  return {
+  const change = {
     type: now ? 'put' : 'delete',
     key: toText(bytes.key),
-    value: value && toText(value),
-    previous: previous && toText(previous),
+    value: /** @type {string | undefined} */ (undefined),
+    previous: /** @type {string | undefined} */ (undefined),
     bytes,
+    ...fields,
   };
+  if (value) withText(change, value);
+  if (previous) withText(change, previous, 'previous');
+  return change;
 }
 
 /** @param {Message} kv */
-const deletionChangeOf = (kv) => ({ ...changeOf(kv.key, undefined, kv), expires: false });
+const deletionChangeOf = (kv) => changeOf(kv.key, undefined, kv, { expires: false });
 
 /**
  * The lease that a key has after a put.
@@ -149,7 +156,7 @@ function changesOf({ put, deletes, kvs }) {
   if (!put) return [];
   const [kv] = kvs;
   const expires = leaseAfter(put, kv) !== '0';
-  return [{ ...changeOf(put.key, put.ignore_value ? (kv ?? {}) : put, kv), expires }];
+  return [changeOf(put.key, put.ignore_value ? (kv ?? {}) : put, kv, { expires })];
 }
 
 export class Rule {
@@ -274,7 +281,7 @@ export class Rule {
     /** @type {unknown} */
     let verdict;
     try {
-      verdict = (0, this.#allow)(/** @type {any} */ ({ ...change, claims, access }));
+      verdict = (0, this.#allow)(/** @type {any} */ (Object.assign(change, { claims, access })));
       if (verdict instanceof Promise) {
         verdict.catch(() => {});
         throw new TypeError('allow must not be async');

@@ -1,0 +1,157 @@
+// No call changes a value in silence. Each call that reads, writes or deletes one has a row here.
+
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+
+import { startEtcd } from '../lib/etcd.mjs';
+import { scene } from '../lib/scene.mjs';
+import { connectTo } from '../lib/store_clients.mjs';
+import { Stores } from '../lib/stores.mjs';
+import { until } from '../lib/until.mjs';
+import { kvorum } from './installed.mjs';
+
+const { json } = kvorum;
+const PICTURE = Uint8Array.of(0x89, 0x50, 0xff);
+const NOT_TEXT = { name: 'TypeError', message: /of k\/1 is not text/, bytes: PICTURE };
+const ALL = { prefix: true };
+
+async function open(stage) {
+  const etcd = await kvorum.open();
+  stage.ends({ end: () => etcd.close() });
+  return etcd;
+}
+
+/** The client decodes protobuf for the first, and JSON for the others. */
+const CLIENTS = {
+  'open()': open,
+  etcd: async (stage) => connectTo(stage, kvorum, (await startEtcd(stage)).url),
+  'a store': async (stage) => (await Stores.start(stage)).connect('a'),
+};
+
+async function firstTwo(iterable) {
+  const items = [];
+  for await (const item of iterable) if (items.push(item) === 2) break;
+  return items;
+}
+
+/** Each returns the pairs of `k/1` and `k/2`, which were written at `revision`. */
+const READS = {
+  get: async (etcd, options) => (await etcd.get('k/', { ...ALL, ...options })).kvs,
+  list: (etcd, options) => firstTwo(etcd.list('k/', options)),
+  watch: (etcd, options, revision) => firstTwo(etcd.watch('k/', { ...ALL, ...options, revision })),
+  'a get in a transaction': async (etcd) =>
+    (await etcd.txn({ then: [{ get: ['k/', ALL] }] })).responses[0].kvs,
+  'prevKv of put': async (etcd, options) => [
+    (await etcd.put('k/1', '0', { prevKv: true, ...options })).prevKv,
+    (await etcd.put('k/2', '0', { prevKv: true, ...options })).prevKv,
+  ],
+  'prevKv of delete': async (etcd, options) =>
+    (await etcd.delete('k/', { ...ALL, prevKv: true, ...options })).prevKvs,
+  async 'prevKv of watch'(etcd, options, revision) {
+    await etcd.delete('k/', ALL);
+    const watch = etcd.watch('k/', { ...ALL, ...options, prevKv: true, revision: revision + 1 });
+    return (await firstTwo(watch)).map(({ prevKv }) => prevKv);
+  },
+};
+
+const fill = (etcd, first) => etcd.txn({ then: [{ put: ['k/1', first] }, { put: ['k/2', '2'] }] });
+
+for (const [host, start] of Object.entries(CLIENTS)) {
+  scene(`a value that is not text throws, and its neighbours do not: ${host}`, async (stage) => {
+    const etcd = await start(stage);
+    for (const [name, read] of Object.entries(READS)) {
+      for (const options of [{}, { as: json }]) {
+        const [picture, text] = await read(etcd, options, (await fill(etcd, PICTURE)).revision);
+        assert.deepEqual([picture.key, `${text.value}`], ['k/1', '2'], name);
+        assert.throws(() => picture.value, NOT_TEXT, name);
+        assert.throws(() => JSON.stringify(picture), NOT_TEXT, name);
+      }
+    }
+
+    await fill(etcd, PICTURE);
+    const errors = [];
+    for await (const kvs of etcd.live('k/', { ...ALL, onError: (error) => errors.push(error) })) {
+      assert.deepEqual([kvs.length, kvs[0].key], [1, 'k/2']);
+      break;
+    }
+    assert.deepEqual([errors[0].key, errors[0].bytes], ['k/1', PICTURE]);
+    await assert.rejects(
+      etcd.stm((tx) => tx.get('k/1')),
+      NOT_TEXT,
+    );
+    await assert.rejects(etcd.take('k/1'), NOT_TEXT);
+  });
+}
+
+scene('a call that has removed a value of another type has it in its error', async (stage) => {
+  const etcd = await open(stage);
+  const options = { prevKv: true, as: json };
+  for (const remove of [
+    () => etcd.take('k/1', { as: json }),
+    () => etcd.delete('k/1', options),
+    () => etcd.delete('k/1', { ...options, bytes: true }),
+    () => etcd.put('k/1', 1, options),
+  ]) {
+    await fill(etcd, '{');
+    await assert.rejects(remove(), { name: 'TypeError', bytes: Uint8Array.of(123) }, `${remove}`);
+  }
+  await etcd.txn({ then: [{ put: ['k/1', '"a"'] }, { put: ['k/2', '{'] }, { put: ['k/3', '3'] }] });
+  const { response } = await etcd.delete('k/', { ...ALL, ...options }).catch((error) => error);
+  assert.deepEqual(
+    response.prevKvs.map(({ value }) => value),
+    ['"a"', '{', '3'],
+  );
+});
+
+scene('json refuses what it would drop, at any depth and in each write', async (stage) => {
+  const etcd = await open(stage);
+  const writes = [
+    (value) => etcd.put('k', value, { as: json }),
+    (value) => etcd.txn({ then: [{ put: ['k', value, { as: json }] }] }),
+    (value) => etcd.stm((tx) => tx.put('k', value, { as: json })),
+    (value) => etcd.present('k', value, { as: json }),
+  ];
+  for (const lost of [new Map([[1, 2]]), new Set([1]), Promise.resolve(1), new Blob(['a'])]) {
+    for (const value of [lost, { a: [{ b: lost }] }, { toJSON: () => lost }])
+      for (const write of writes) await assert.rejects(write(value), /^TypeError: JSON /);
+  }
+  assert.equal((await etcd.get('k')).count, 0);
+  const ownForm = Object.assign(new Set([1]), { toJSON: () => [1] });
+  assert.equal(
+    json.encode({ at: new Date(0), ownForm, absent: undefined, empty: {} }),
+    '{"at":"1970-01-01T00:00:00.000Z","ownForm":[1],"empty":{}}',
+  );
+});
+
+scene('a write of stm throws once its function has returned', async (stage) => {
+  const etcd = await open(stage);
+  const { tx } = await etcd.stm((tx) => ({ tx }));
+  assert.throws(() => tx.put('k', 'late'), /has returned before this write of "k"/);
+  assert.throws(() => tx.delete('k'), /has returned before this write of "k"/);
+});
+
+scene('a rule and a reaction read no damaged value', async (stage) => {
+  const main = `
+    import { Store as Base, ownStore, readKey } from 'kvorum/cloudflare';
+    import worker from 'store-worker.js';
+    export default worker;
+    const outcome = (read) => { try { return read(); } catch ({ bytes }) { return 'bytes ' + bytes; } };
+    const READS = { value: (change) => change.value, previous: (change) => change.previous, other: () => readKey('k/1') };
+    export class Store extends Base {
+      options = () => ({
+        allow: (change) => change.access === 'admin' || outcome(() => READS[change.claims.read](change)),
+        on: { 'k/': (change) => ownStore(this).put('seen', outcome(() => change.value)) },
+      });
+    }`;
+  const source = new URL('../stores/store-worker.js', import.meta.url);
+  const files = { 'store-worker.js': await readFile(source, 'utf8') };
+  const stores = await Stores.start(stage, { main, files });
+  const admin = await stores.connect('a');
+  await admin.put('k/1', PICTURE);
+  const expected = `bytes ${PICTURE}`;
+  await until('the reaction', async () => (await admin.get('seen')).kvs[0].value === expected);
+  for (const read of ['value', 'previous', 'other']) {
+    const page = await stores.connect('a', 'write', { claims: { read } });
+    await assert.rejects(page.put('k/1', PICTURE), { reason: expected }, read);
+  }
+});
