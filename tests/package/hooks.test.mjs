@@ -245,7 +245,7 @@ scene('Vue follows changed refs, and stops with the scope', async (stage) => {
     const key = ref('a');
     const scope = effectScope();
     const kvs = scope.run(() => useLive(() => state.etcd, key));
-    const next = () => new Promise((resolve) => watch(kvs, ([{ value }]) => resolve(value), { once: true }));
+    const next = () => new Promise((resolve) => watch(kvs, (pairs) => pairs && resolve(pairs[0].value)));
     console.log(await next());
     key.value = 'b';
     console.log(await next());
@@ -254,3 +254,53 @@ scene('Vue follows changed refs, and stops with the scope', async (stage) => {
     '1\n2\n',
   );
 });
+
+/** Scripts that show the key `a` with `initial`, and then `b`, and note all that they render. */
+const SWITCHES = {
+  react: `
+    import { createElement } from 'react';
+    import { createRoot } from 'react-dom/client';
+    import { useLive } from 'kvorum/react';
+    const Value = ({ name, etcd }) => note(name, useLive(etcd, 'k/' + name[0], { initial }));
+    const root = createRoot(document.getElementById('app'));
+    globalThis.show = (name) => root.render(createElement(Value, { name, etcd: clientOf(name) }));`,
+  vue: `
+    import { createApp, ref } from 'vue';
+    import { useLive } from 'kvorum/vue';
+    const name = ref('a');
+    createApp({
+      setup() {
+        const kvs = useLive(() => clientOf(name.value), () => 'k/' + name.value[0], { initial });
+        return () => note(name.value, kvs.value);
+      },
+    }).mount('#app');
+    globalThis.show = (next) => (name.value = next);`,
+};
+
+for (const [name, script] of Object.entries(SWITCHES)) {
+  scene(
+    `${name} shows nothing of the last key or client while it reads the next`,
+    async (stage) => {
+      const project = await projectWith(stage, FRAMEWORKS[name].packages);
+      const tab = await openPage(
+        stage,
+        project,
+        '',
+        `
+      import { connect } from 'kvorum';
+      // These clients get no answer, so whatever is shown comes from the first key.
+      const [one, other] = [1, 2].map(() => connect(location.origin, { fetch: () => new Promise(() => {}) }));
+      const clientOf = (name) => (name.endsWith('2') ? other : one);
+      const initial = [{ key: 'k/a', value: 'first' }];
+      const note = (name, kvs) => name + ':' + kvs.map(({ value }) => value);
+      ${script}
+      show('a');`,
+      );
+      await tab.says('#app', /^a:first$/);
+      for (const next of ['b', 'a2']) {
+        await tab.page.evaluate((name) => globalThis.show(name), next);
+        await tab.says('#app', new RegExp(`^${next}:$`));
+      }
+    },
+  );
+}

@@ -341,7 +341,7 @@ export type GuestState = 'connecting' | 'catching-up' | 'connected' | 'offline' 
  * listeners, even if connections are lost.
  */
 export interface Live<T = string, V = T> extends AsyncIterable<readonly KeyValue<T, V>[]> {
-  /** The current pairs; `undefined` before the first read. */
+  /** The current pairs; `undefined` before the first read, and while no listener keeps them current. */
   readonly value: readonly KeyValue<T, V>[] | undefined;
   /**
    * Calls `hear` with the current pairs, and again after each change. Returns a function that ends

@@ -6,6 +6,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react';
 
 import { toBase64 } from './client/bytes.js';
+import { NO_KEYS } from './client/live.js';
 import { checkOptions } from './client/options.js';
 import { json, number } from './client/values.js';
 
@@ -38,13 +39,31 @@ function useType(as) {
 }
 
 /**
+ * Returns `initial`, unless it was given for another client or range, whose keys it has.
+ *
+ * @param {readonly any[] | undefined} initial
+ * @param {Client | null | undefined} etcd
+ * @param {string} range
+ */
+function useInitial(initial, etcd, range) {
+  const owner = useRef();
+  useEffect(() => {
+    if (etcd && owner.current?.initial !== initial) owner.current = { initial, etcd, range };
+  });
+  const { current } = owner;
+  const isOfOthers =
+    current?.initial === initial && (current?.etcd !== etcd || current?.range !== range);
+  return initial && isOfOthers ? NO_KEYS : initial;
+}
+
+/**
  * @param {Client | null | undefined} etcd
  * @param {Data} key
  * @param {LiveOptions<false, any>} [given]
  */
 export function useLive(etcd, key, given = {}) {
   const options = checkOptions('live', given);
-  const { prefix, fromKey, rangeEnd, bytes, as, initial, optimistic, last } = options;
+  const { prefix, fromKey, rangeEnd, bytes, as, optimistic, last } = options;
   const { onError, onRecover, onStatus, onEnd } = options;
   const [failure, setFailure] = useState();
   // Options that are written inline are new in each rendering, which must not start a new watch.
@@ -53,12 +72,14 @@ export function useLive(etcd, key, given = {}) {
     latest.current = options;
   });
   const range = [contentOf(key), prefix, fromKey, contentOf(rangeEnd), last];
+  const initial = useInitial(options.initial, etcd, JSON.stringify(range));
   const type = useType(as);
   const live = useMemo(
     // `initial` is only used at first; later changes have no effect.
     () =>
       etcd?.live(key, {
         ...options,
+        initial,
         ...(as && {
           as: {
             encode: (value) => as.encode(value),
@@ -80,7 +101,7 @@ export function useLive(etcd, key, given = {}) {
   );
   const kvs = useSyncExternalStore(
     subscribe,
-    () => live?.value ?? initial,
+    () => (live ? (live.value ?? (initial && NO_KEYS)) : initial),
     () => initial,
   );
   // Throw during rendering, so that the nearest error boundary handles the error.

@@ -1,5 +1,7 @@
 // A Svelte store with the current key-value pairs of a key or range: see live.js.
 
+import { NO_KEYS } from './client/live.js';
+
 /** @import { Client, Data, LiveOptions } from './index.js' */
 
 /**
@@ -9,13 +11,14 @@
  */
 export function live(etcd, key, options = {}) {
   const keys = etcd?.live(key, options);
+  const current = () => (keys ? (keys.value ?? (options.initial && NO_KEYS)) : options.initial);
   return {
     /** @param {(kvs: any) => void} run */
     subscribe(run) {
       // A store must call a new subscriber synchronously. In server-side rendering this is the only
       // call, because rendering ends before the first read.
-      run(keys ? keys.value : options.initial);
-      return keys ? keys.subscribe(run, undefined, () => run(keys.value)) : () => {};
+      run(current());
+      return keys ? keys.subscribe(run, undefined, () => run(current())) : () => {};
     },
   };
 }

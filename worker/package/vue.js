@@ -3,6 +3,9 @@
 // @ts-ignore The application provides Vue.
 import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
 
+import { NO_KEYS } from './client/live.js';
+import { checkOptions } from './client/options.js';
+
 /** @import { Client, Data, LiveOptions } from './index.js' */
 
 /** @typedef {Client | null | undefined} MaybeClient */
@@ -14,16 +17,22 @@ import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
  */
 export function useLive(etcd, key, options = {}) {
   const kvs = shallowRef(options.initial);
-  let hadClient = false;
+  let hasBegun = false;
   // The effect runs after the page is mounted, and therefore never on a server. It ends with its
   // scope.
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
     // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
-    const live = toRaw(toValue(etcd))?.live(toValue(key), options);
-    const show = () => void (kvs.value = live.value);
+    // `initial` belongs to the first client and key, and must not be shown for others.
+    const initial = hasBegun ? options.initial && NO_KEYS : options.initial;
+    const live = toRaw(toValue(etcd))?.live(toValue(key), {
+      ...checkOptions('live', options),
+      initial,
+    });
+    const show = () => void (kvs.value = live.value ?? (initial && NO_KEYS));
+    if (live) show();
     // A page gives up its client at a logout.
-    if (hadClient && !live) kvs.value = [];
-    hadClient = Boolean(live);
+    else if (hasBegun) kvs.value = NO_KEYS;
+    hasBegun ||= Boolean(live);
     if (live) onCleanup(live.subscribe(show, undefined, show));
   });
   return kvs;

@@ -16,6 +16,7 @@ import { Code, EtcdError } from './error.js';
 import { keyOf } from './keys.js';
 import { shown } from './options.js';
 import { Overlay } from './overlay.js';
+import { RequestLife } from './request-life.js';
 import { Retries } from './retries.js';
 import { anySignal, withSignals } from './signals.js';
 import { REAL_TIME } from './time.js';
@@ -85,7 +86,7 @@ const [PAIR_BYTES, READ_BYTES] = [100, 32 * 1024];
 /** @type {LiveStatus} */
 const UNREPORTED = { connected: false, pending: 0 };
 /** @type {readonly Pair[]} */
-const NO_KEYS = Object.freeze([]);
+export const NO_KEYS = Object.freeze([]);
 /**
  * For each `initial` list, the signal that is aborted when the user who got it is replaced. The
  * list must not be shown to the next user.
@@ -127,7 +128,19 @@ export class Live {
    * @type {AbortController | undefined}
    */
   #following;
-  #isCurrent = false;
+  /**
+   * In a Worker, the request that follows the keys.
+   *
+   * @type {RequestLife | undefined}
+   */
+  #request;
+  /**
+   * Whether the entries are this user's keys, and are being followed. Stale ones are kept only so
+   * that the next read can reuse their objects.
+   *
+   * @type {'unread' | 'current' | 'stale'}
+   */
+  #state = 'unread';
   /**
    * The cached pairs, sorted by key.
    *
@@ -182,6 +195,7 @@ export class Live {
 
   get value() {
     this.#dropIfOtherUser();
+    if (this.#state === 'stale' || this.#request?.hasEnded) return undefined;
     return this.#value ?? (this.#options.initial && NO_KEYS);
   }
 
@@ -244,9 +258,10 @@ export class Live {
 
   /** @param {Listener} listener */
   #listen(listener) {
+    if (this.#request?.hasEnded) this.#leaveRequest();
     this.#listeners.add(listener);
     this.#startOrStop();
-    if (this.#isCurrent) this.#notify(listener);
+    if (this.#state === 'current') this.#notify(listener);
     let isSubscribed = true;
     // This subscription outlasts a failure of the watch, because the listener then still shows its
     // last keys, which it must drop when the user changes.
@@ -278,6 +293,17 @@ export class Live {
     });
   }
 
+  /** Gives up the watch of a request that has ended, so that the present one starts its own. */
+  #leaveRequest() {
+    try {
+      this.#following?.abort();
+    } catch {
+      // The platform lets no request touch the connections of another.
+    }
+    this.#stop();
+    this.#report(false);
+  }
+
   #dropIfOtherUser() {
     const { session } = this.#source.calls;
     if (session === this.#session) return;
@@ -287,6 +313,7 @@ export class Live {
     // Reset the value to undefined, because an empty list would mean that the new user has no keys.
     this.#wasDropped ||= Boolean(this.#value);
     [this.#entries, this.#revision, this.#value] = [[], -1, undefined];
+    this.#state = 'unread';
     this.#report(false);
   }
 
@@ -297,8 +324,8 @@ export class Live {
 
   #stop() {
     this.#overlay?.stop();
-    this.#overlay = this.#following = undefined;
-    this.#isCurrent = false;
+    this.#overlay = this.#following = this.#request = undefined;
+    if (this.#state === 'current') this.#state = 'stale';
     this.#showWrites(false);
   }
 
@@ -307,6 +334,8 @@ export class Live {
     const { calls, range, watch, closedBy, time } = this.#source;
     const { signal: userSignal } = this.#options;
     const signal = anySignal([controller.signal, ...closedBy, userSignal]);
+    if (IS_WORKER && !this.#session.transport.capabilities.isOwn)
+      this.#request = new RequestLife(signal);
     const retries = new Retries(
       time,
       this.#options,
@@ -386,7 +415,7 @@ export class Live {
     const isClosed = this.#source.closedBy.some(({ aborted }) => aborted);
     const hasFailed = !isClosed && !signal?.aborted;
     if (hasFailed && (onEnd || (this.#wasDropped && !this.#value))) {
-      [this.#entries, this.#revision] = [[], -1];
+      [this.#entries, this.#revision, this.#state] = [[], -1, 'unread'];
       this.#publish(true);
     }
     if (hasFailed && onEnd) {
@@ -434,7 +463,7 @@ export class Live {
     });
     this.#floor = kvs.length === this.#capacity ? this.#entries[0].key : undefined;
     this.#revision = revision;
-    this.#isCurrent = true;
+    this.#state = 'current';
     this.#publish();
   }
 
@@ -473,8 +502,8 @@ export class Live {
 
   /** @param {boolean} isCall */
   #showWrites(isCall) {
-    if (this.#options.optimistic && this.#value) this.#publish(isCall);
-    if (this.#overlay) this.#report(this.#isCurrent && this.#isWatching);
+    if (this.#options.optimistic && this.#value && this.#state !== 'stale') this.#publish(isCall);
+    if (this.#overlay) this.#report(this.#state === 'current' && this.#isWatching);
   }
 
   /** @param {boolean} isWatching */
@@ -508,7 +537,7 @@ export class Live {
       .slice(-last);
     const isSame = before?.length === kvs.length && kvs.every((kv, index) => kv === before[index]);
     if (!isSame) this.#value = Object.freeze(kvs);
-    if (isSame && !this.#isCurrent) return;
+    if (isSame && this.#state !== 'current') return;
     for (const listener of [...this.#listeners]) this.#notify(listener, isSynchronous);
   }
 

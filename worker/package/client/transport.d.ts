@@ -26,6 +26,8 @@ export interface Capabilities {
   readonly guest?: { isInteractive: boolean; hasCopy: boolean };
   /** Whether the server is known to be a store. */
   readonly isStore?: boolean;
+  /** Whether the client runs inside the object of its store, where a watch needs no request. */
+  readonly isOwn?: boolean;
   /** For members in a directory of this process or page: whether they are those of `openStore`. */
   readonly compactsItself?: boolean;
   /**

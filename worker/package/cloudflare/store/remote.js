@@ -59,6 +59,7 @@ export class Remote {
     checkName(caller.store);
     this.#stores = stores;
     this.#caller = caller;
+    this.isOwn = Boolean(caller.isOwn);
     this.#placement = { locationHint };
   }
 

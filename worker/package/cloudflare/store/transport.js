@@ -26,6 +26,7 @@ export class StoreTransport {
   /** @param {Remote} remote */
   constructor(remote) {
     this.#remote = remote;
+    if (remote.isOwn) this.capabilities = { ...this.capabilities, isOwn: true };
   }
 
   /** @type {Transport['call']} */

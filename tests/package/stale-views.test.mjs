@@ -1,0 +1,73 @@
+// The value of `live()` is current, or undefined. hooks.test.mjs has the frameworks' bindings.
+
+import assert from 'node:assert/strict';
+
+import { scene } from '../lib/scene.mjs';
+import { Stores } from '../lib/stores.mjs';
+import { until } from '../lib/until.mjs';
+import { kvorum } from './installed.mjs';
+
+/** The ways in which the updates of a view stop. */
+const ENDS = {
+  'its last listener leaves': ({ stop }) => stop(),
+  'its signal is aborted': ({ aborter }) => aborter.abort(),
+  'its client closes': ({ etcd }) => etcd.close(),
+};
+
+for (const [how, end] of Object.entries(ENDS)) {
+  scene(`a view has no value once ${how}`, async (stage) => {
+    for (const options of [{}, { initial: [] }, { optimistic: true }]) {
+      const [etcd, aborter] = [await kvorum.open(), new AbortController()];
+      stage.ends({ end: () => etcd.close() });
+      await etcd.put('k', 'old');
+      const view = etcd.live('k', { ...options, signal: aborter.signal });
+      const stop = view.subscribe(
+        () => {},
+        () => {},
+      );
+      await until('the value', () => view.value[0].value === 'old');
+      await end({ etcd, aborter, stop });
+      await until('the value to go', () => view.value === undefined);
+    }
+  });
+}
+
+scene('a new listener gets no value from before', async (stage) => {
+  const etcd = await kvorum.open();
+  stage.ends({ end: () => etcd.close() });
+  const view = etcd.live('k/', { prefix: true, optimistic: true });
+  const first = async () => {
+    for await (const kvs of view) return kvs.map(({ value }) => value);
+  };
+  await etcd.put('k/1', 'old');
+  assert.deepEqual(await first(), ['old']);
+  await etcd.put('k/1', 'new');
+  const [values] = await Promise.all([first(), etcd.put('k/2', 'own')]);
+  assert.equal(values[0], 'new');
+});
+
+scene(
+  "a view has no value after its Worker's request, until the next one listens",
+  async (stage) => {
+    const main = `
+    import { store } from 'kvorum/cloudflare';
+    export { Store } from 'kvorum/cloudflare';
+    let view;
+    export default {
+      async fetch(request, env) {
+        const [, action, value] = new URL(request.url).pathname.split('/');
+        if (action === 'put') await store(env.STORES, 'a').put('k', value);
+        view ??= store(env.STORES, 'a').live('k');
+        if (action === 'listen') await new Promise((resolve, reject) => view.subscribe(resolve, reject));
+        return new Response(view.value?.[0]?.value ?? 'none');
+      },
+    };`;
+    const { url } = await Stores.start(stage, { main, clock: false });
+    const ask = async (path) => (await fetch(`${url}/${path}`)).text();
+    for (const value of ['on', 'off']) {
+      await ask(`put/${value}`);
+      assert.equal(await ask('listen'), value);
+      await until('the value to go', async () => (await ask('read')) === 'none');
+    }
+  },
+);
