@@ -435,7 +435,7 @@ export interface Held {
 export interface Leadership extends Held {
   /** Changes the value that observers of the election see. */
   proclaim(value: Data, options?: CallOptions): Promise<void>;
-  /** Lets the next candidate lead. */
+  /** Lets the next candidate lead. Fails with the kind `LockLost` if the leadership was lost before. */
   resign(): Promise<void>;
 }
 
@@ -812,7 +812,7 @@ export interface Lock {
   readonly ttl: number;
   /** Is true as long as the lock is held: `txn({ if: [lock.held], then: … })`. */
   readonly held: Condition;
-  /** Lets the next waiter have the lock. */
+  /** Lets the next waiter have the lock. Fails with the kind `LockLost` if the lock was lost before. */
   release(): Promise<void>;
 }
 

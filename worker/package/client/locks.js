@@ -91,6 +91,10 @@ class Leadership {
   }
 
   async resign() {
-    await this.#claim.resign();
+    const claim = this.#claim;
+    if (claim.state === 'held') await claim.confirm();
+    if (!claim.loss) return claim.resign();
+    await claim.release();
+    throw claim.loss;
   }
 }

@@ -68,7 +68,7 @@ export async function acquire(parts, name, options, waits) {
     throw error;
   }
   await claim.handOver();
-  return lockOf(etcd, claim.queuedKey, { ID: lease.id, TTL: lease.ttl }, time);
+  return lockOf(etcd, name, claim.queuedKey, { ID: lease.id, TTL: lease.ttl }, time);
 }
 
 /**
@@ -100,22 +100,45 @@ export async function resumeLock(etcd, name, id, options, time) {
       kind: 'LockLost',
     });
   const queuedKey = { key: holder.key, revision: holder.createRevision };
-  return lockOf(etcd, queuedKey, await renewLock(etcd, name, id, options, time), time);
+  return lockOf(etcd, name, queuedKey, await renewLock(etcd, name, id, options, time), time);
 }
 
 /**
  * @param {Client} etcd
+ * @param {string} name
  * @param {{ key: string, revision: number }} queuedKey
  * @param {{ ID: string, TTL: unknown }} granted
  * @param {Time} time
  * @returns {Lock}
  */
-function lockOf(etcd, { key, revision }, granted, time) {
+function lockOf(etcd, name, { key, revision }, granted, time) {
   const lease = new Lease(etcd, time, granted);
+  /**
+   * Whether the lock was still held when its release began. A further call must not take the
+   * release itself for a loss.
+   *
+   * @type {Promise<boolean> | undefined}
+   */
+  let wasHeld;
+  async function isHeld() {
+    try {
+      const { kvs } = await repeat(() => etcd.get(key, { keysOnly: true }), time);
+      return kvs[0]?.createRevision === revision;
+    } catch (error) {
+      wasHeld = undefined;
+      throw error;
+    }
+  }
+  async function release() {
+    const isLost = !(await (wasHeld ??= isHeld()));
+    if (!isLost) return lease.revoke();
+    await lease.revoke().catch(() => {});
+    throw lockLost(name, 'it has expired, or was released or deleted by another client');
+  }
   return {
     id: lease.id,
     ttl: lease.ttl,
     held: { key, createRevision: revision },
-    release: taking('release', 0, async () => lease.revoke()),
+    release: taking('release', 0, release),
   };
 }
