@@ -47,7 +47,39 @@ export const isFromOtherOrigin = ({ headers, url }) =>
  *
  * @param {Request} request
  */
-export function mayBeRebound({ headers, url }) {
+function mayBeRebound({ headers, url }) {
   const { protocol, hostname } = new URL(url);
   return headers.has('Origin') && protocol === 'http:' && !UNSPOOFABLE_HOST.test(hostname);
+}
+
+/**
+ * A cookie of a request. A browser adds it to the requests of pages on other ports and sibling
+ * domains too, so it counts only from our own origin.
+ *
+ * @param {Request} request
+ * @param {string} name
+ */
+export function ownCookie(request, name) {
+  if (isFromOtherOrigin(request)) return undefined;
+  return request.headers.get('Cookie')?.match(`(?:^|; *)${name}="?([^;"]+)`)?.[1];
+}
+
+/** A name of one label, or below a domain that is reserved for private networks. */
+const PRIVATE_HOST = /^([^.]+|.+\.(internal|local|test|home\.arpa))\.?$/;
+
+const PUBLIC_HOST =
+  'etcdserver: permission denied: without the secret TOKEN, this cluster would be open to everybody at a public host name: set TOKEN';
+
+/**
+ * Why a Worker that has no token refuses a request, if it does.
+ *
+ * @param {Request} request
+ */
+export function refusalWithoutToken(request) {
+  if (isFromOtherOrigin(request) || mayBeRebound(request)) return OTHER_ORIGIN;
+  const { hostname, pathname } = new URL(request.url);
+  // A Worker that calls through a service binding may name any host, and sends neither header.
+  const isFromNetwork = request.headers.has('Host') || request.headers.has('CF-Connecting-IP');
+  const isPrivate = UNSPOOFABLE_HOST.test(hostname) || PRIVATE_HOST.test(hostname);
+  return isFromNetwork && !isPrivate && !PROBES.includes(pathname) ? PUBLIC_HOST : undefined;
 }

@@ -5,7 +5,7 @@
 //   page ─►             ─► its files, and a socket to one member
 
 import { httpStatus } from '../../generated/constants.js';
-import { OTHER_ORIGIN, PROBES, bearerToken, isFromOtherOrigin, mayBeRebound, protocolToken } from '../../http/routes.js';
+import { PROBES, bearerToken, ownCookie, protocolToken, refusalWithoutToken } from '../../http/routes.js';
 import { isRefusedByPlatform } from '../object/platform-errors.js';
 import { routeGuest } from './guests.js';
 import * as links from './links.js';
@@ -47,7 +47,7 @@ function isAllowed(request, pathname, token) {
 }
 
 function cookieOf(request) {
-  const [, token] = request.headers.get('Cookie')?.match(`(?:^|; )${COOKIE}=([^;]*)`) ?? [];
+  const token = ownCookie(request, COOKIE);
   try {
     return token && decodeURIComponent(token);
   } catch {
@@ -117,7 +117,8 @@ export default {
     const url = new URL(request.url);
     const pathname = url.pathname.replace(UI_PATH, '');
     if (!IS_OF_ETCD.test(pathname)) return page(request, env, url);
-    if (!env.TOKEN && (isFromOtherOrigin(request) || mayBeRebound(request))) return refuse(7, OTHER_ORIGIN);
+    const refusal = !env.TOKEN && refusalWithoutToken(request);
+    if (refusal) return refuse(7, refusal);
     if (!isAllowed(request, pathname, env.TOKEN)) {
       const isSocket = pathname === '/relay' && request.headers.get('Upgrade')?.toLowerCase() === 'websocket';
       if (isSocket && variables.admitsGuests(env)) return routeGuest(request, env);

@@ -6,7 +6,7 @@ import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
 import { withClientUrl } from '../../http/members.js';
 import { Repeats } from '../../http/repeats.js';
 import {
-  MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken, protocolToken,
+  MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken, ownCookie, protocolToken,
 } from '../../http/routes.js';
 import { Backups } from './backups.js';
 import { padded } from './padding.js';
@@ -259,11 +259,7 @@ const tokenOf = ({ headers }) => headers.get('Grpc-Metadata-Token')
   || undefined;
 
 // A page can give a socket its token as a protocol, or in a cookie. That of another site does not count.
-function socketTokenOf({ headers, url }) {
-  const isOwn = [null, new URL(url).origin].includes(headers.get('Origin'));
-  return protocolToken(headers)
-    ?? (isOwn ? headers.get('Cookie')?.match(/(?:^|; *)token="?([^;"]+)/)?.[1] : undefined);
-}
+const socketTokenOf = (request) => protocolToken(request.headers) ?? ownCookie(request, 'token');
 
 // The answer to a request. In a member list, members without a client URL get that of this Worker:
 // some clients, such as Patroni, connect only to those.

@@ -3,6 +3,7 @@
 import { Code, EtcdError } from '../../client/error.js';
 import { CHECKED_LATER, TEXT } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
+import { ownCookie } from '../../http/routes.js';
 import { RELAY } from './calls.js';
 import { Remote, checkBinding } from './remote.js';
 import { refuse } from './serve.js';
@@ -40,8 +41,9 @@ export async function servePage(request, stores, options) {
   try {
     if (!url.pathname.startsWith(base)) throw new EtcdError(Code.NotFound, 'Not Found');
     const given = url.searchParams.get('token');
-    const cookie = request.headers.get('Cookie')?.match(`(?:^|; )${COOKIE}=([^;]*)`)?.[1];
-    const caller = await admit(request, given ?? cookie);
+    const name = url.pathname.slice(base.length);
+    if (`/${name}` === RELAY) checkOrigin(request);
+    const caller = await admit(request, given ?? ownCookie(request, COOKIE));
     if (caller.access !== 'admin') {
       throw new EtcdError(
         Code.PermissionDenied,
@@ -54,9 +56,7 @@ export async function servePage(request, stores, options) {
         'Set-Cookie': `${COOKIE}=${given}; Path=${base}; HttpOnly; SameSite=Lax${secure}`,
       });
     }
-    const name = url.pathname.slice(base.length);
     if (`/${name}` !== RELAY) return await file(assets, new URL(FILES + name, url));
-    checkOrigin(request);
     return await new Remote(stores, caller, options).fetch(url.origin + RELAY, {
       Upgrade: request.headers.get('Upgrade') ?? '',
     });

@@ -3,8 +3,8 @@
 //
 //   { "aud": "kvorum", "sub": STORE, "prefix": "board/", "access": "write", "exp": SECONDS }
 //
-// `limits`, `readPrefix` and `claims` are in `kvorum_limits`, `kvorum_read_prefix` and
-// `kvorum_claims`.
+// `limits`, `readPrefix`, `barePrefix` and `claims` are in `kvorum_limits`, `kvorum_read_prefix`,
+// `kvorum_bare_prefix` and `kvorum_claims`.
 
 import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -88,8 +88,9 @@ function checkScope({ store, access, prefix = '', readPrefix, claims = {} }) {
  * Refuses prefixes that probably grant more keys than was intended.
  *
  * @param {Record<string, any>} scope
+ * @param {string} [wayOut] how to say that a bare prefix is meant
  */
-function checkPrefixesAreMeant(scope) {
+function checkPrefixesAreMeant(scope, wayOut = 'pass barePrefix: true') {
   if ('prefix' in scope && scope.prefix === undefined) {
     throw new TypeError("prefix is undefined: for all keys, leave it out or give ''");
   }
@@ -99,7 +100,7 @@ function checkPrefixesAreMeant(scope) {
     if (typeof prefix !== 'string' || !BARE_END.test(prefix)) continue;
     const [given, longer, ended] = ['', '0', '/'].map((end) => JSON.stringify(prefix + end));
     throw new TypeError(
-      `the ${name} ${given} also includes keys such as ${longer}: end it with a separator, as in ${ended}, or pass barePrefix: true if that is meant`,
+      `the ${name} ${given} also includes keys such as ${longer}: end it with a separator, as in ${ended}, or ${wayOut} if that is meant`,
     );
   }
 }
@@ -122,6 +123,7 @@ export async function signToken(secret, scope) {
     access,
     exp: Math.ceil(Date.now() / 1000 + scope.ttl),
     kvorum_read_prefix: readPrefix,
+    kvorum_bare_prefix: scope.barePrefix || undefined,
     kvorum_claims: scope.claims && own,
     // `jti` makes each token unique. Two tokens that are signed in the same second would otherwise
     // be equal, and share one rate limit.
@@ -165,6 +167,7 @@ async function verify(secrets, token) {
       nbf = 0,
       kvorum_limits: given,
       kvorum_read_prefix: readPrefix,
+      kvorum_bare_prefix: barePrefix,
       kvorum_claims: own,
     } = JSON.parse(new TextDecoder().decode(bytesOf(claims)));
     if (![aud].flat().includes(AUDIENCE) || !Number.isFinite(exp * 1000))
@@ -172,6 +175,7 @@ async function verify(secrets, token) {
     if (!Number.isFinite(nbf)) throw new TypeError('its nbf is not a number');
     if (nbf * 1000 > Date.now() + SKEW_MS) throw new TypeError('it is not valid yet');
     const scope = checkScope({ store: sub, access, prefix, readPrefix, claims: own });
+    checkPrefixesAreMeant({ ...scope, barePrefix }, 'add the claim kvorum_bare_prefix: true');
     const caller = { ...scope, expires: exp * 1000 };
     if (given === undefined) return caller;
     const limits = checkLimits(given, access);
