@@ -24,14 +24,17 @@ $('#dismiss').onclick = () => {
 
 const room = new URLSearchParams(location.search).get('room');
 if (room) enter(room).catch(fail);
-else location.replace(`?room=${crypto.randomUUID().slice(0, 13)}`);
+else location.replace(`?room=${crypto.randomUUID().slice(0, 13)}${location.hash}`);
+// A corrected key changes only the fragment, which loads no new page.
+addEventListener('hashchange', () => location.reload());
 
 /** @param {string} room */
 async function enter(room) {
   $('#room').textContent = room;
   // The client calls this again for each new socket.
   const token = async () => {
-    const response = await fetch(`/token?room=${encodeURIComponent(room)}`);
+    const headers = { Authorization: `Bearer ${location.hash.slice(1)}` };
+    const response = await fetch(`/token?room=${encodeURIComponent(room)}`, { headers });
     if (response.ok) return response.text();
     const error = new Error(await response.text());
     fail(error);

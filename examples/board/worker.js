@@ -45,7 +45,7 @@ export class Room extends Store {
 export default {
   /**
    * @param {Request} request
-   * @param {{ STORES: any, SECRET: string }} env
+   * @param {{ STORES: any, SECRET: string, TEAM_KEY?: string }} env
    */
   async fetch(request, env) {
     const { pathname, searchParams } = new URL(request.url);
@@ -53,13 +53,18 @@ export default {
       return serveApi(request, env.STORES, { secret: env.SECRET, socket: true });
     if (pathname !== '/token') return new Response('Not Found', { status: 404 });
 
+    // Everybody who has the team's key may write. Check your application's own login instead.
+    if (!env.TEAM_KEY || request.headers.get('Authorization') !== `Bearer ${env.TEAM_KEY}`) {
+      return new Response('This address lacks the team’s key, which follows its #.', {
+        status: 403,
+      });
+    }
     const room = searchParams.get('room') ?? '';
     if (!ROOM.test(room)) {
       return new Response('The name of a room has up to 64 letters, digits and dashes.', {
         status: 400,
       });
     }
-    // Everybody who knows a room's name may write. Check your own login here.
     const scope = {
       store: room,
       prefix: 'board/',

@@ -19,7 +19,10 @@ scene(
     const [start, deploy] = await example.blocks(2);
     await example.serve(start, example.url(8787));
     const browser = await stage.browser({ url: example.url(8787) });
-    const [ann, bob] = [await browser.open('/?room=one'), await browser.open('/?room=one')];
+    const [ann, bob] = [
+      await browser.open('/?room=one#local'),
+      await browser.open('/?room=one#local'),
+    ];
     await bob.page.fill('#text', 'Write the README');
     await bob.page.press('#text', 'Enter');
     await ann.says('#todo li p', /^Write the README$/);

@@ -26,7 +26,7 @@ const MAIN = `
 
 async function startBoard(stage) {
   const files = { 'board.js': await readFile(example('worker.js'), 'utf8') };
-  const stores = await Stores.start(stage, { main: MAIN, files });
+  const stores = await Stores.start(stage, { main: MAIN, files, vars: { TEAM_KEY: 'local' } });
   const { dir } = stores.project;
   await cp(example('public'), join(dir, 'public'), { recursive: true });
   for (const name of ['page.js', 'notes.js']) await cp(example(name), join(dir, name));
@@ -44,12 +44,20 @@ async function startBoard(stage) {
   return Network.start(stage, stores.url, () => 150);
 }
 
+scene('a stranger gets no token', async (stage) => {
+  const { url } = await startBoard(stage);
+  const statusWith = async (headers) => (await fetch(`${url}/token?room=one`, { headers })).status;
+  for (const headers of [{}, { Authorization: 'Bearer ' }, { Authorization: 'Bearer other' }])
+    assert.equal(await statusWith(headers), 403);
+  assert.equal(await statusWith({ Authorization: 'Bearer local' }), 200);
+});
+
 scene('two pages share the board of their room, and no other', async (stage) => {
   const browser = await stage.browser(await startBoard(stage));
   const [ann, bob, other] = [
-    await browser.open('/?room=one'),
-    await browser.open('/?room=one'),
-    await browser.open('/?room=two'),
+    await browser.open('/?room=one#local'),
+    await browser.open('/?room=one#local'),
+    await browser.open('/?room=two#local'),
   ];
   const texts = ({ page }, selector) => page.locator(selector).allTextContents();
   const shows = (tab, selector, ...expected) =>
@@ -101,7 +109,7 @@ scene('two pages share the board of their room, and no other', async (stage) => 
 
 scene('a note is typed and dragged in two browsers, through a break', async (stage) => {
   const network = await startBoard(stage);
-  const open = async () => (await stage.browser(network)).open('/?room=one');
+  const open = async () => (await stage.browser(network)).open('/?room=one#local');
   const [ann, bob] = [await open(), await open()];
   const { page } = ann;
   const bothShow = (text) =>
