@@ -26,9 +26,8 @@ function allow({ key, value, expires }) {
 }
 
 export class Room extends Store {
-  /** @param {string} name */
-  options(name) {
-    return { ...super.options(name), allow, on: { 'board/cards/': this.#announce } };
+  options() {
+    return { allow, on: { 'board/cards/': this.#announce } };
   }
 
   /**

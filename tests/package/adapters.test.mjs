@@ -63,7 +63,7 @@ for (const [host, start] of Object.entries(hosts)) {
 
   scene(`express-rate-limit lets exactly its limit pass: ${host}`, async (stage) => {
     const etcd = await start(stage);
-    const store = rateLimitStore(etcd);
+    const store = rateLimitStore(etcd, { prefix: 'rate/' });
     const limiter = rateLimit({
       windowMs: CENTURY_MS,
       limit: 20,
@@ -78,7 +78,7 @@ for (const [host, start] of Object.entries(hosts)) {
     const hit = async () => (await fetch(`http://127.0.0.1:${server.address().port}`)).status;
     assert.equal((await times(50, hit)).filter((status) => status === 200).length, 20);
     await store.decrement('ann');
-    const other = rateLimitStore(etcd);
+    const other = rateLimitStore(etcd, { prefix: 'rate/' });
     other.init({ windowMs: CENTURY_MS, limit: 20 });
     await other.decrement('ann');
     assert.deepEqual(await store.get('ann'), { totalHits: 49, resetTime: new Date(CENTURY_MS) });

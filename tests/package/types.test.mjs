@@ -233,14 +233,14 @@ export class Rooms extends Store {
 export async function adapters(stores: Stores): Promise<[SecondaryStorage, HonoStore, Driver]> {
   const etcd = store(stores, 'a');
   await etcd.backup();
-  return [secondaryStorage(etcd), rateLimitStore(etcd.namespace('a')), driver((await cluster()).client)];
+  return [secondaryStorage(etcd), rateLimitStore(etcd.namespace('a'), { prefix: 'b/' }), driver((await cluster()).client)];
 }
 
 export function spread(stores: Stores): [SecondaryStorage, HonoStore, Driver] {
   const at = (index: number) => store(stores, String(index));
   // @ts-expect-error a function needs the option stores
   driver(at);
-  return [secondaryStorage(at, { stores: 2 }), rateLimitStore(at, { stores: 2 }), driver(at, { stores: 2, ttl: 9 })];
+  return [secondaryStorage(at, { stores: 2 }), rateLimitStore(at, { stores: 2, prefix: 'b/' }), driver(at, { stores: 2, ttl: 9 })];
 }
 
 export async function read(etcd: StoreClient) {

@@ -64,8 +64,8 @@ scene('getKeys, clear and resetAll take any number of keys', async (stage) => {
   assert.deepEqual([keys.length, new Set(keys).size], [MANY, MANY]);
   await storage.clear();
 
-  await fill(etcd, `rate/${CENTURY_MS}/any/0/`);
-  const limiter = rateLimitStore(etcd);
+  await fill(etcd, `rate/${CENTURY_MS}/0/`);
+  const limiter = rateLimitStore(etcd, { prefix: 'rate/' });
   limiter.init({ windowMs: CENTURY_MS });
   await limiter.resetAll();
   const { kvs } = await etcd.get('', { prefix: true, limit: 10 });
@@ -116,7 +116,7 @@ scene('each adapter spreads its keys over several stores', async (stage) => {
   assert.deepEqual(await Promise.all(names.map(auth.getAndDelete)), names);
   assert.deepEqual(await counts('auth/'), [0, 0, 0]);
 
-  const limiter = rateLimitStore(...spread);
+  const limiter = rateLimitStore(spread[0], { ...spread[1], prefix: 'rate/' });
   limiter.init({ windowMs: CENTURY_MS });
   const hit = async (name) => (await limiter.increment(name)).totalHits;
   await Promise.all([...names, ...names].map(hit));
@@ -144,7 +144,7 @@ scene('each adapter spreads its keys over several stores', async (stage) => {
   assert.throws(() => driver(spread[0]), /With the option stores/);
 });
 
-scene('limiters share counters only with the same limit, or the same prefix', async (stage) => {
+scene('limiters share counters only with the same prefix', async (stage) => {
   const { stores, rateLimitStore } = await start(stage);
   const etcd = await stores.connect('a');
   const limiter = (limit, options) => {
@@ -153,23 +153,21 @@ scene('limiters share counters only with the same limit, or the same prefix', as
     return store;
   };
   const hit = async (...args) => (await limiter(...args).increment('ann')).totalHits;
-  const limits = [100, 10];
-  assert.throws(() => limiter(() => 10), /needs a prefix/);
-  assert.equal(await hit(() => 10, { prefix: 'plan/' }), 1);
-  for (const count of [1, 2]) for (const limit of limits) assert.equal(await hit(limit), count);
-  assert.equal(new Set(limits.map((limit) => limiter(limit).prefix)).size, limits.length);
-  await limiter(10).resetAll();
-  assert.deepEqual([await hit(10), await hit(100)], [1, 3]);
-  for (const count of [1, 2]) assert.equal(await hit(count, { prefix: 'login/' }), count);
-  assert.equal((await etcd.get(`login/${CENTURY_MS}/0/ann`)).kvs[0].value, '2');
+  for (const options of [undefined, {}, { prefix: undefined }, { prefix: '' }])
+    assert.throws(() => limiter(10, options), /give each rate limiter a prefix/);
+  const [search, login] = [{ prefix: 'search/' }, { prefix: 'login/' }];
+  for (const count of [1, 2])
+    for (const options of [search, login]) assert.equal(await hit(10, options), count);
+  assert.notEqual(limiter(10, search).prefix, limiter(10, login).prefix);
+  await limiter(10, search).resetAll();
+  assert.deepEqual([await hit(10, search), await hit(() => 100, login)], [1, 3]);
+  assert.equal((await etcd.get(`login/${CENTURY_MS}/0/ann`)).kvs[0].value, '3');
 
-  const lenient = rateLimitStore(etcd);
-  assert.throws(() =>
-    lenient.init({ windowMs: CENTURY_MS, limit: () => 2, passOnStoreError: true }),
-  );
+  const lenient = limiter(2, search);
+  assert.throws(() => lenient.init({ windowMs: 1000, passOnStoreError: true }));
   assert.ok((await lenient.increment('ann')).totalHits > 2);
 
-  const shared = limiter(100);
-  assert.throws(() => shared.init({ windowMs: CENTURY_MS, limit: 3 }), /of its own/);
-  await assert.rejects(shared.increment('ann'), /of its own/);
+  const shared = limiter(100, search);
+  assert.throws(() => shared.init({ windowMs: 1000 }), /of their own/);
+  await assert.rejects(shared.increment('ann'), /of their own/);
 });

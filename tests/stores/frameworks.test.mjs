@@ -54,6 +54,9 @@ const MAIN = `
           database: memoryAdapter(tables),
           plugins: [oneTimeToken()],
           telemetry: { enabled: false },
+          // The recipe's limit on wrong passwords must outlast these.
+          rateLimit: { window: 10 },
+          advanced: { cookiePrefix: 'better-auth' },
         }).handler(request);
       }
       if (['/hello', '/login'].includes(pathname)) return app.fetch(request, env);

@@ -1,7 +1,7 @@
 /**
  * Counters for rate limiters.
  * ```js
- * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: rateLimitStore(etcd) }));
+ * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: rateLimitStore(etcd, { prefix: 'rate/pages/' }) }));
  * ```
  * @module kvorum/rate-limit
  */
@@ -28,10 +28,7 @@ export interface RateLimitStore {
 
 /** Spreads the counters over this many `stores`, from 1 to 256. Another number finds other counters. */
 export function rateLimitStore(
-  storeAt: (index: number) => Client, options: { stores: number; prefix?: string },
+  storeAt: (index: number) => Client, options: { stores: number; prefix: string },
 ): RateLimitStore;
-/**
- * Counts hits below `prefix`; by default `rate/`. Rate limiters with the same `prefix` and `windowMs` share
- * their counters. Without a `prefix`, they also need the same `limit` for that.
- */
-export function rateLimitStore(etcd: Client, options?: { prefix?: string }): RateLimitStore;
+/** Counts hits below `prefix`. Only rate limiters with the same `prefix` and `windowMs` share their counters. */
+export function rateLimitStore(etcd: Client, options: { prefix: string }): RateLimitStore;

@@ -1,8 +1,8 @@
 // `kvorum/rate-limit`: a store for hono-rate-limiter and express-rate-limit.
 //
 // Windows begin at multiples of their length, and each has its own counters: PREFIX LENGTH/NUMBER/KEY.
-// So a hit is one increment, and knows when its window ends without asking. Without the option `prefix`,
-// the limit follows the length, so that page views do not use up logins.
+// So a hit is one increment, and knows when its window ends without asking. Each limiter must name
+// its prefix, or page views would use up logins.
 
 import { shown } from '../client/options.js';
 import { Keys } from './keys.js';
@@ -10,14 +10,12 @@ import { Keys } from './keys.js';
 /** @import { Clients } from './keys.js' */
 /** @import { RateLimitStore } from './rate-limit.js' */
 
-const PREFIX = 'rate/';
 /** How far the clocks of two callers may differ before a counter expires within its window. */
 const SKEW_SECONDS = 2;
 const NO_LIMITER = 'a rateLimitStore works once a rate limiter has got it';
-const SHARED =
-  'give each rate limiter a rateLimitStore of its own, or give this one a prefix, under which they count together';
+const SHARED = 'rate limiters with different windows each need a rateLimitStore of their own';
 const NO_PREFIX =
-  "a limit that is a function needs a prefix of its own: rateLimitStore(etcd, { prefix: 'rate/NAME/' })";
+  "give each rate limiter a prefix, as in rateLimitStore(etcd, { prefix: 'rate/login/' }); only limiters with the same one count together";
 
 /**
  * @param {Clients} etcd
@@ -25,7 +23,9 @@ const NO_PREFIX =
  * @returns {RateLimitStore}
  */
 export function rateLimitStore(etcd, options = {}) {
-  const keys = new Keys('rateLimitStore', etcd, options, PREFIX);
+  const keys = new Keys('rateLimitStore', etcd, options, '');
+  const { prefix } = options;
+  if (!prefix) throw new TypeError(NO_PREFIX);
   /** @type {{ windowMs: number, folder: string } | { refusal: string }} */
   let state = { refusal: NO_LIMITER };
   /** The end of the window of this store's last hit. */
@@ -55,25 +55,21 @@ export function rateLimitStore(etcd, options = {}) {
     localKeys: false,
     // express-rate-limit tells by this whether two limiters count a request twice.
     get prefix() {
-      return (options.prefix ?? PREFIX) + ('folder' in state ? state.folder : '');
+      return prefix + ('folder' in state ? state.folder : '');
     },
     init(
-      /** @type {{ windowMs: number, limit?: unknown, passOnStoreError?: boolean }} */ {
+      /** @type {{ windowMs: number, passOnStoreError?: boolean }} */ {
         windowMs,
-        limit,
         passOnStoreError,
       },
     ) {
       passesOnError ||= passOnStoreError === true;
       if (!Number.isFinite(windowMs) || windowMs < 1)
         throw new RangeError(`windowMs is at least 1, and not ${shown(windowMs)}`);
-      const hasPrefix = options.prefix !== undefined;
-      const folder = `${windowMs}/${hasPrefix ? '' : `${limit ?? 'any'}/`}`;
+      const folder = `${windowMs}/`;
       const isFree = 'folder' in state ? state.folder === folder : state.refusal === NO_LIMITER;
-      // express-rate-limit only logs an error of `init`, so the hits have to fail too. A store never sees
-      // what a function returns, so it cannot tell two such limits apart.
-      if (typeof limit === 'function' && !hasPrefix) state = { refusal: NO_PREFIX };
-      else state = isFree ? { windowMs, folder } : { refusal: SHARED };
+      // express-rate-limit only logs an error of `init`, so the hits have to fail too.
+      state = isFree ? { windowMs, folder } : { refusal: SHARED };
       settings();
     },
     async get(key) {

@@ -87,13 +87,13 @@ if (values.relay) {
 
 async function serve() {
   const etcd = await open({
-    dir: values['in-memory'] ? undefined : values['data-dir'],
+    ...!values['in-memory'] && { dir: values['data-dir'] },
     members: values.members && Number(values.members),
     listen: values['listen-client-urls'],
     join: values.join,
     name: values.name,
     follow: values.follow,
-    archive: values.archive,
+    ...values.archive !== undefined && { archive: values.archive },
     threads: true,
   }).catch((error) => fail(error.message));
   process.stdout.write(`kvorum ready: ${etcd.url}\n`);

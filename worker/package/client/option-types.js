@@ -1,6 +1,6 @@
 // The types that an option can have. Each has a name for error messages.
 
-/** @typedef {{ name: string, has(value: any): boolean }} OptionType */
+/** @typedef {{ name: string, has(value: any): boolean, without?: string }} OptionType */
 
 /** @param {string} name @param {OptionType['has']} has @returns {OptionType} */
 export const optionType = (name, has) => ({ name, has });
@@ -10,6 +10,16 @@ export const either = (...types) =>
   optionType(types.map(({ name }) => name).join(', or '), (value) =>
     types.some(({ has }) => has(value)),
   );
+
+/**
+ * The type of an option that protects data. It may be left out, but not be undefined, as it is when
+ * it comes from a variable that is not set.
+ *
+ * @param {OptionType} type
+ * @param {string} without what leaving it out does
+ * @returns {OptionType}
+ */
+export const protecting = (type, without) => ({ ...type, without });
 
 /**
  * The tag of an object, such as `Map`. Unlike `instanceof`, it also works across realms.

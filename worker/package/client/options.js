@@ -10,8 +10,8 @@ import { hasFields, tagOf } from './option-types.js';
 /** @typedef {Record<string, OptionType>} OptionTypes by the names of the options */
 
 /**
- * Throws for an option that is unknown, or has the wrong type. One that is undefined counts as absent.
- * Returns the options as a plain object, which has the inherited ones too.
+ * Throws for an option that is unknown, or has the wrong type. One that is undefined counts as absent,
+ * unless it protects data. Returns the options as a plain object, which has the inherited ones too.
  *
  * @template {object} Options
  * @param {string} caller such as `connect`
@@ -20,16 +20,33 @@ import { hasFields, tagOf } from './option-types.js';
  * @returns {Options}
  */
 export function checkOptions(caller, given, types = KNOWN_OPTIONS[caller]) {
-  const isPlain = given && Object.getPrototypeOf(given) === Object.prototype;
-  /** @type {any} */
-  const options = isPlain ? given : withInherited(caller, given, types);
+  const options = plainOptions(caller, given, types);
   for (const name of Object.keys(options)) {
     const value = options[name];
-    if (value === undefined) continue;
+    if (value === undefined) {
+      const without = types[name]?.without;
+      if (!without) continue;
+      throw new TypeError(
+        `in ${caller}, ${name} is undefined, as a variable is that was not set: give it a value, or leave it out ${without}`,
+      );
+    }
     if (!Object.hasOwn(types, name)) throw unknownOption(caller, name, types);
     if (!types[name].has(value)) throw wrongType(`in ${caller}, ${name}`, value, types[name]);
   }
   return options;
+}
+
+/**
+ * Returns options as a plain object, which has the inherited ones too, without checking them.
+ *
+ * @param {string} caller
+ * @param {object} given
+ * @param {OptionTypes} types
+ * @returns {any}
+ */
+export function plainOptions(caller, given, types) {
+  const isPlain = given && Object.getPrototypeOf(given) === Object.prototype;
+  return isPlain ? given : withInherited(caller, given, types);
 }
 
 /**

@@ -39,8 +39,8 @@ export interface StoreOptions {
   history?: string | number;
   /** Whether a full store gives up history that `history` would keep, to take a write. By default false. */
   compactWhenFull?: boolean;
-  /** Where the store's changes are copied to. */
-  archive?: ArchiveOptions;
+  /** Where the store's changes are copied to. With `false`, the store has no archive, even if `STORE_ARCHIVE` is set. */
+  archive?: ArchiveOptions | false;
   /** Checks each key that a write from outside the Worker would change. */
   allow?: Rule;
   /** The functions that run after each change of a key, by the key's prefix. */
@@ -140,7 +140,7 @@ export type Restored = {
 
 /** The Durable Object. Export it from your Worker, and bind it as a class with SQLite. */
 export class Store<Env = unknown> extends DurableObject<Env> {
-  /** The options of the store with this name. By default they come from the variables `STORE_…`. */
+  /** The options of the store with this name. Those that it leaves out come from the variables `STORE_…`. */
   options(name: string): StoreOptions;
 }
 

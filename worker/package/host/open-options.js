@@ -12,6 +12,7 @@ import {
   TEXT,
   either,
   optionType,
+  protecting,
 } from '../client/option-types.js';
 
 export const WASM = either(
@@ -45,6 +46,7 @@ export const MEMBER_OPTIONS = {
 
 export const OPEN_OPTIONS = {
   ...MEMBER_OPTIONS,
+  dir: protecting(DIRECTORY, 'to keep the data in memory'),
   members: CHECKED_LATER,
   join: either(ADDRESS, FUNCTION),
   joining: OBJECT,
@@ -53,7 +55,15 @@ export const OPEN_OPTIONS = {
   interactive: FLAG,
   listen: ADDRESS,
   follow: either(TEXT, OBJECT),
-  archive: either(TEXT, OBJECT),
+  archive: protecting(either(TEXT, OBJECT), 'to have no archive'),
   seed: NUMBER,
   clock: CLOCK,
+};
+
+export const ARCHIVE_OPTIONS = {
+  url: CHECKED_LATER,
+  interval: TEXT,
+  keep: TEXT,
+  key: protecting(CHECKED_LATER, 'to write the archive in the clear'),
+  restore: CHECKED_LATER,
 };

@@ -18,7 +18,7 @@ import { allowLeaving } from './leave.js';
 import { LocalWay } from './local-way.js';
 import { loggedIn } from '../client/login.js';
 import { member } from './member.js';
-import { OPEN_OPTIONS } from './open-options.js';
+import { ARCHIVE_OPTIONS, OPEN_OPTIONS } from './open-options.js';
 import { checkOptions, shown } from '../client/options.js';
 import { PipelinedCluster } from './pipelined-cluster.js';
 import { sleep } from '../client/pauses.js';
@@ -146,6 +146,7 @@ function check(options) {
   if (options.offline && !(join && dir !== undefined)) {
     throw new TypeError('offline needs both dir and join');
   }
+  if (typeof options.archive === 'object') checkOptions('archive', options.archive, ARCHIVE_OPTIONS);
   if (options.interactive && !join) throw new TypeError('interactive needs join');
   const possible = Number.isInteger(members) && members >= 1 && members <= VOTERS;
   if (members !== undefined && !possible) {

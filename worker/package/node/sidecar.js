@@ -5,8 +5,9 @@
 
 import { CERTIFICATE_OPTIONS, accessTo } from '../client/access.js';
 import { LOGIN } from '../client/known-options.js';
-import { ADDRESS, CHECKED_LATER, LIST, TEXT, either } from '../client/option-types.js';
+import { ADDRESS, LIST, TEXT, either } from '../client/option-types.js';
 import { checkOptions } from '../client/options.js';
+import { ARCHIVE_OPTIONS } from '../host/open-options.js';
 import { S3, unreadVariables } from '../host/s3.js';
 import { Upstream } from '../host/upstream.js';
 import { Directory } from './directory.js';
@@ -54,13 +55,7 @@ function followOptions(options) {
 
 /** @param {ArchiveOptions} given */
 function archiveOptions(given) {
-  const options = checkOptions('archive', given, {
-    url: CHECKED_LATER,
-    interval: TEXT,
-    keep: TEXT,
-    key: CHECKED_LATER,
-    restore: CHECKED_LATER,
-  });
+  const options = checkOptions('archive', given, ARCHIVE_OPTIONS);
   const { url, key } = options;
   const scheme = /^(\w+):\/\//.exec(url)?.[1] ?? 'file';
   if (typeof url !== 'string' || !['s3', 'file'].includes(scheme)) {

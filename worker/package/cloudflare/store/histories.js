@@ -156,7 +156,7 @@ export class Histories {
   #archiveOptions() {
     const fields = readFields(this.#parts.ctx);
     try {
-      return fields && this.#application.options(fields.name).archive;
+      return (fields && this.#application.options(fields.name).archive) || undefined;
     } catch {
       // `options()` has thrown. A scheduled upload still shows that the store has an archive.
       return fields?.uploadAt ? { required: !fields.isArchiveOptional } : undefined;

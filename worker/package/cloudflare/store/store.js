@@ -31,7 +31,7 @@ import { Ending } from './ending.js';
 import { Histories } from './histories.js';
 import { Lanes } from './lanes.js';
 import { Rates } from './limits.js';
-import { optionsOfVariables, settingsOf } from './options.js';
+import { optionsOfVariables, overVariables, settingsOf } from './options.js';
 import { Resident } from './memory.js';
 import { needsLease } from './presence.js';
 import { OUTDATED_CALL, ReactionCalls } from './reaction-calls.js';
@@ -101,7 +101,7 @@ export class Store extends DurableObject {
       reactionCalls: new ReactionCalls(),
     };
     /** @type {Application} */
-    const application = { options: (name) => this.options(name), env: () => this.env };
+    const application = { options: (name) => this.#optionsOf(name), env: () => this.env };
     this.#starter = new Starter(this.#parts, application, defect, () => this.#histories.isBusy);
     this.#histories = new Histories(this.#parts, application, this.#starter);
     this.#shareAlarm(ctx);
@@ -124,6 +124,11 @@ export class Store extends DurableObject {
   /** @type {import('../index.js').Store['options']} */
   options() {
     return optionsOfVariables(this.env);
+  }
+
+  /** @param {string} name */
+  #optionsOf(name) {
+    return overVariables(this.options(name), this.env);
   }
 
   /**
@@ -251,7 +256,7 @@ export class Store extends DurableObject {
   kvorumArchive(caller, onlyIfExists, restoresNext) {
     const { store, isOwn } = caller;
     const upload = async () => {
-      if (!settingsOf(this.options(store)).archive) throw noArchive(store);
+      if (!settingsOf(this.#optionsOf(store)).archive) throw noArchive(store);
       if (restoresNext || (onlyIfExists && !readFields(this.ctx))) return {};
       if (!isOwn) this.#parts.upkeep.steps.onEvent();
       return transfer(this.#parts, 'upload', async () => {
