@@ -30,7 +30,7 @@ export async function adapters() {
   const storeAt = (index: number) => etcd.namespace(index.toFixed());
   for (const it of [secondaryStorage(etcd), secondaryStorage(storeAt, { stores: 2, prefix: 'a' })])
     await it.set('a', (await it.getAndDelete('a')) ?? '', await it.increment('a', 5));
-  for (const it of [rateLimitStore(etcd, { prefix: 'a' }), rateLimitStore(storeAt, { stores: 2 })])
+  for (const it of [rateLimitStore(etcd, { prefix: 'a' }), rateLimitStore(storeAt, { stores: 2, prefix: 'a' })])
     (await it.increment('a')).resetTime.getTime();
   for (const it of [driver(etcd, { ttl: 5, onError() {} }), driver(storeAt, { stores: 2 })])
     await it.getInstance().increment((await it.getKeys())[0]);
