@@ -24,14 +24,6 @@ fn code_and_text<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String
     (status.code(), status.message().to_owned())
 }
 
-/// Repeats a request that the cluster may reject only as "not capable", until it is accepted.
-async fn until_capable<T>(mut request: impl AsyncFnMut() -> Result<T, Status>) {
-    let is_expected = |status: &Status| {
-        assert_eq!(status.message(), "etcdserver: not capable");
-    };
-    until_ok(async || request().await.inspect_err(is_expected)).await;
-}
-
 /// A value of the maximum size is forwarded by a follower, sent to a watch, and transferred in a
 /// snapshot. It also replicates to a member that has a lower `--max-request-bytes`.
 #[tokio::test(flavor = "multi_thread")]
@@ -54,7 +46,7 @@ async fn a_value_of_ten_megabytes_works_everywhere() {
 
     let value = "v".repeat(10 * MIB - 100);
     // Retry, because large requests are rejected until all members have announced their support.
-    until_capable(async || kv.put(put("k", &value)).await).await;
+    kv.put(put("k", &value)).await.expect("put");
     let received = in_time("a message of the stream", events.message()).await.expect("receive");
     assert_eq!(received.expect("a message").events[0].kv.value.len(), value.len());
 
@@ -96,7 +88,7 @@ async fn a_transaction_has_as_many_operations_as_the_flag_allows() {
         let puts = (0..count).map(|n| pb::RequestOp::Put(put(&n.to_string(), "x")));
         pb::TxnRequest { success: puts.collect(), ..<_>::default() }
     };
-    until_capable(async || server.kv().txn(txn(500)).await).await;
+    server.kv().txn(txn(500)).await.expect("txn");
     let message = "etcdserver: too many operations in txn request".to_owned();
     assert_eq!(code_and_text(server.kv().txn(txn(501)).await), (Code::InvalidArgument, message));
 }
