@@ -11,7 +11,7 @@ import { CLOCK, PLAYS_CLOCK } from './cloudflare.mjs';
 import { need } from './env.mjs';
 import { Project } from './package.mjs';
 import { freePorts } from './ports.mjs';
-import { watchProcess } from './timeouts.mjs';
+import { reportCrash, watchProcess } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 // Node 20 has no WebSocket without a flag.
@@ -136,7 +136,7 @@ export class Stores {
     if (process.env.KVORUM_VERBOSE) console.log(this.log);
     // An error would keep the scene from ending its other processes.
     for (const [line] of this.log.matchAll(/OVER A LIMIT.*/g)) {
-      console.log(line);
+      reportCrash(line);
       process.exitCode = 1;
     }
   }

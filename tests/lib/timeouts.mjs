@@ -8,6 +8,20 @@ const QUOTED_CHARS = 1000;
 
 let crashes = [];
 
+// Node reports no crash of a file in which a test has failed, so the runner needs this line.
+if (process.argv[1]?.endsWith('.test.mjs'))
+  process.on('exit', () => console.log('the file has run to its end'));
+
+/** Tells the runner of a failure after which no test of this file may be repeated. */
+export function reportCrash(text) {
+  console.log(`CRASHED: ${text}`);
+}
+
+function note(crash) {
+  crashes.push(crash);
+  reportCrash(crash());
+}
+
 /** The error for a wait that has run out. */
 export function timedOut(message) {
   return blameCrashes(Object.assign(new Error(message), { name: 'TimeoutError' }));
@@ -44,13 +58,13 @@ export function watchProcess(name, child) {
       } else if (CRASH.test(text)) {
         quote = quoteOf(text);
         // Rust writes the message of a panic after its place, so it may come later.
-        crashes.push(() => `${name}: ${quote}`);
+        note(() => `${name}: ${quote}`);
       }
     });
   }
   child.on('exit', (code, signal) => {
     const wasAsked = child.killed && [null, 'SIGKILL', 'SIGTERM', 'SIGINT'].includes(signal);
-    if (!wasAsked) crashes.push(() => `${name} has ended unasked, with ${signal ?? code}`);
+    if (!wasAsked) note(() => `${name} has ended unasked, with ${signal ?? code}`);
   });
   return child;
 }
@@ -59,11 +73,11 @@ export function watchProcess(name, child) {
 export function watchPage(page) {
   page.on('console', (message) => {
     const text = message.text();
-    if (CRASH.test(text)) crashes.push(() => `a page: ${quoteOf(text)}`);
+    if (CRASH.test(text)) note(() => `a page: ${quoteOf(text)}`);
   });
   page.on('worker', (worker) => worker.evaluate(logFailures).catch(() => {}));
-  page.on('pageerror', (error) => crashes.push(() => `a page: uncaught: ${error.message}`));
-  page.on('crash', () => crashes.push(() => 'a page has crashed'));
+  page.on('pageerror', (error) => note(() => `a page: uncaught: ${error.message}`));
+  page.on('crash', () => note(() => 'a page has crashed'));
 }
 
 /** The crashes of one test say nothing about the next. */

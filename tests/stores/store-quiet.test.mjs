@@ -31,15 +31,17 @@ scene('a watched put leaves no timer behind', async (stage) => {
   const etcd = page();
   const watch = etcd.watch('chat');
   await watch.ready;
+  const values = new Set();
   // On a busy machine, a round of progress may come between the steps of one put.
   await until('a put without a long timer', async () => {
     await act('doze');
     const before = (await act('sockets')).longTimers;
     await etcd.put('chat', 'hello');
-    assert.equal(await nextValue(watch), 'hello');
+    values.add(await nextValue(watch));
     await act('doze');
     return (await act('sockets')).longTimers === before;
   });
+  assert.deepEqual([...values], ['hello']);
 });
 
 scene(

@@ -55,7 +55,7 @@ pub(crate) fn check() -> Result<()> {
 
 /// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
 /// It tries the recorded seed first, searches from seed 0 on, and records the seeds that it finds.
-pub(crate) fn run(filter: &str) -> Result<()> {
+pub(crate) fn run(filter: &str, keeps_seeds: bool) -> Result<()> {
     run::run(run::command(compile::program("vopr")?).args(["mutants", filter]))?;
     let (mutants, mut seeds) = (read()?, read_seeds()?);
     run::run(copy(&mutants)?.cargo().args(["build", "--bin=vopr", "--example=features"]))?;
@@ -78,7 +78,9 @@ pub(crate) fn run(filter: &str) -> Result<()> {
         }
     }
     let line = |mutant: &Mutant| Some(format!("{} {}\n", seeds.get(&mutant.name)?, mutant.name));
-    fs::write(root::path(SEEDS_FILE), mutants.iter().filter_map(line).collect::<String>())?;
+    if !keeps_seeds {
+        fs::write(root::path(SEEDS_FILE), mutants.iter().filter_map(line).collect::<String>())?;
+    }
     ensure!(failed.is_empty(), "not detected: {}", failed.join("; "));
     Ok(())
 }

@@ -39,6 +39,9 @@ pub(crate) struct Options {
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
     mutants: Option<String>,
+    /// Do not record the seeds that have detected the mutants.
+    #[arg(long, requires = "mutants")]
+    keep_seeds: bool,
 }
 
 /// The default duration, in minutes.
@@ -47,7 +50,7 @@ const MINUTES: u64 = 1;
 /// Runs the simulator, and returns its exit code.
 pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     if let Some(word) = &options.mutants {
-        mutants::run(word)?;
+        mutants::run(word, options.keep_seeds)?;
         return Ok(ExitCode::SUCCESS);
     }
     let mut args = match (options.seed, options.minutes) {

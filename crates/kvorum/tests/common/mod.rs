@@ -145,9 +145,7 @@ impl Hub {
 
 impl Drop for Hub {
     fn drop(&mut self) {
-        // Ignore errors: the process may have exited already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        end("the hub", &mut self.child);
         let log = std::fs::read_to_string(self.dir.path().join("stderr"));
         check_no_panic("the hub", &log.unwrap_or_default());
     }
@@ -237,6 +235,19 @@ pub(crate) async fn closed(socket: &mut Socket) -> (u16, String) {
         }
     })
     .await
+}
+
+/// Kills a process of a test. If the test is failing and the process has ended by itself, prints
+/// that, so that `cargo xtask test` does not take the failure for a timeout.
+fn end(process: &str, child: &mut Child) {
+    if let Ok(Some(status)) = child.try_wait()
+        && std::thread::panicking()
+    {
+        eprintln!("CRASHED: {process} has ended ({status})");
+    }
+    // Ignore errors: the process may have exited already.
+    let _ = child.kill();
+    let _ = child.wait();
 }
 
 /// Fails the test if the log of one of its processes has a panic. If the test is failing already,

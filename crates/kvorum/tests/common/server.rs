@@ -413,9 +413,7 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // Ignore errors: the process may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
+            super::end(&format!("the member {}", self.name), &mut child);
         }
         if !self.may_panic || std::thread::panicking() {
             check_no_panic(&format!("the member {}", self.name), &self.printed());

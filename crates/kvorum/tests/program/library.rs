@@ -1,5 +1,6 @@
 //! `kvorum::Server`: members inside this process.
 
+use std::io::Write as _;
 use std::process::Command;
 
 use etcd_grpc::etcdserverpb as pb;
@@ -101,4 +102,16 @@ fn variables_are_not_read() {
     let output = test.env("ETCD_BCRYPT_COST", "x").env("KVORUM_JOIN", "x").output().expect("run");
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(printed.contains(" 1 passed"), "{printed}");
+}
+
+/// The example of the crate's documentation, which rustdoc only compiles.
+#[tokio::test]
+async fn a_member_in_memory_is_healthy_when_it_has_started() {
+    let server = Server::builder().in_memory().start().await.expect("start");
+    let address = server.client_url().trim_start_matches("http://");
+    let mut connection = std::net::TcpStream::connect(address).expect("connect");
+    write!(connection, "GET /health HTTP/1.0\r\nHost: {address}\r\n\r\n").expect("write");
+    let answer = std::io::read_to_string(connection).expect("read");
+    assert!(answer.contains(r#""health":"true""#), "{answer}");
+    server.shutdown().await.expect("shut down");
 }

@@ -79,7 +79,7 @@ macro_rules! calls {
             /// Returns `None` if the name is unknown or the message is invalid.
             #[must_use]
             pub fn named(call: &str, message: &[u8]) -> Option<Self> {
-                let (_, tag) = Self::FIELDS.iter().find(|(name, _)| call.eq_ignore_ascii_case(name))?;
+                let (_, tag) = Self::FIELDS.iter().find(|it| call.eq_ignore_ascii_case(it.0))?;
                 // As a field of this enum, the message needs no second decoder.
                 let mut field = Vec::new();
                 encoding::encode_key(*tag, WireType::LengthDelimited, &mut field);

@@ -1,4 +1,4 @@
-//! The long test `ci`: runs `.ci/run` as a part of a release, for which no test may be unable to run.
+//! The long test `ci`: runs `.ci/run` as a part of a release, and counts what could not run.
 
 use std::fs;
 

@@ -23,6 +23,8 @@ use crate::compile::Kind;
 use crate::{build, dist, root, run};
 
 const PACKAGES: [&str; 2] = ["common", "e2e"];
+/// The tests that skip themselves with any server. Further ones count as unable to run.
+const SELF_SKIPPED: u64 = 12;
 const TIMEOUT: &str = "-test.timeout=180s";
 /// The suite's complaint after a test that has passed, but did not wait for the end of its server.
 /// The real etcd gets it, too.
@@ -60,7 +62,8 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
                 (log.contains(&format!("--- PASS: {test} ")), log.contains(LEAK_REPORT))
             };
             match logged(&format!("etcd-suite/{test}"), &mut command, outcome) {
-                ((passed, _), Ok(())) => counts.passed += u64::from(passed),
+                ((true, _), Ok(())) => counts.passed += 1,
+                ((false, _), Ok(())) => counts.skipped += 1,
                 ((true, true), Err(_)) => counts.passed += 1,
                 (_, Err(error)) => {
                     // Kill leftover servers: a test that timed out leaves them on the ports that
@@ -72,6 +75,7 @@ pub(super) fn all(prepared: &Prepared) -> (Counts, Result<()>) {
             }
         }
     }
+    counts.skipped = counts.skipped.saturating_sub(SELF_SKIPPED);
     let result = if failures.is_empty() { Ok(()) } else { Err(anyhow!(failures.join("\n"))) };
     (counts, result)
 }

@@ -56,7 +56,7 @@ const JOBS: usize = 2;
 
 /// What a run of all steps says first, before it installs anything.
 const NOTICE: &str = "\
-`cargo xtask test` runs the tests that need real time or more than Rust. `cargo test` runs the others.
+`cargo xtask test` runs the tests that need real time or more than Rust, and `cargo test` the rest.
 On two cores it can take half an hour the first time. It installs what is missing of these:
   with apt-get, if it is root    Chromium and its driver, Node.js, npm, Go, Python, strace
                                  (otherwise it says how to install them)

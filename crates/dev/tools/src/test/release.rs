@@ -144,10 +144,10 @@ mod tests {
         let slow = std::fs::read_to_string(root::path("tests/slow.txt")).unwrap();
         let all = run::output(run::command("git").args(["ls-files", "tests/*.test.mjs"])).unwrap();
         for file in all.lines().filter(|file| !whole.contains(&root::path(file))) {
-            // These have benchmarks, a step without slow tests, a long test with its own command, or
-            // more than Firefox's main jobs.
-            let others = "figures page/firefox page/unit server/go-modules server/upgrade etcd/clients \
-                          etcd/kubectl etcd/kubernetes";
+            // These have benchmarks, a step without slow tests, a long test with its own command,
+            // or more than Firefox's main jobs.
+            let others = "figures page/firefox page/unit server/go-modules server/upgrade \
+                          etcd/clients etcd/kubectl etcd/kubernetes";
             let name = file.trim_start_matches("tests/");
             let (dir, _) = name.rsplit_once('/').unwrap();
             assert!(others.split(' ').any(|it| it == dir) && !slow.contains(name), "{file}");

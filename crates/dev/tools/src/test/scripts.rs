@@ -230,11 +230,13 @@ mod tests {
     #[test]
     fn a_listed_test_is_not_repeated() {
         let failure = "not ok 1 - kill \\# 1\n  ---\n  name: 'TimeoutError'\n  ...\n";
-        let (report, file) =
-            (format!("{failure}# fail 1\n"), root::path("tests/page/keys.test.mjs"));
+        let (report, file) = (
+            format!("{failure}# the file has run to its end\n# fail 1\n"),
+            root::path("tests/page/keys.test.mjs"),
+        );
         let is_repeated = |list| may_repeat(&file, &report, &parse_list(list).unwrap());
         assert!(is_repeated("page/killed.test.mjs\npage/keys.test.mjs: another"));
         assert!(!is_repeated("page/keys.test.mjs") && !is_repeated("page/keys.test.mjs: kill # 1"));
-        assert!(!may_repeat(&file, failure, &[]), "the run has hung");
+        assert!(!may_repeat(&file, &report.replace("# fail 1", ""), &[]), "the run has hung");
     }
 }

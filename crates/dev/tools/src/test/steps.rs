@@ -22,6 +22,9 @@ pub(super) const SKIPPED_VERB: &str = "Skipped";
 /// A step that prints nothing for this long hangs.
 const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
 
+/// The same for long tests, some of which are silent for half an hour.
+const MAX_LONG_SILENCE: Duration = Duration::from_secs(60 * 60);
+
 /// The requirements of steps besides Rust, in the order in which they are prepared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
@@ -241,10 +244,10 @@ pub(crate) fn logged<C>(
     command: &mut Command,
     count: impl Fn(&str) -> C,
 ) -> (C, Result<()>) {
-    logged_within(Duration::MAX, name, command, count)
+    logged_within(MAX_LONG_SILENCE, name, command, count)
 }
 
-/// Like [`logged`], for the tests of a usual run: they are ended if they hang.
+/// Like [`logged`], for the tests of a usual run, which hang sooner.
 pub(super) fn logged_step<C>(
     name: &str,
     command: &mut Command,

@@ -16,6 +16,12 @@ const TIMED_OUT: &str = "TIMED OUT: ";
 /// What Rust prints for each panic, whether in a test, a server or a wasm module.
 const PANIC: &str = "panicked at ";
 
+/// What the helpers print if a process or a page has ended unasked, or has broken a limit.
+const CRASHED: &str = "CRASHED: ";
+
+/// What a file of Node prints last. Node reports no crash of a file in which a test has failed.
+const ENDED: &str = "# the file has run to its end";
+
 const REQUEST_TIMED_OUT: &str = "etcdserver: request timed out";
 
 /// The fields of a failure in Node's report that show a timeout. The last is the error of
@@ -38,7 +44,9 @@ pub(super) fn only_in_cargo(log: &str) -> bool {
         !messages.is_empty() && messages.iter().all(|it| it.is_some_and(|it| is_timeout(it)))
     };
     let failed = failed(log);
-    !failed.is_empty() && failed.iter().all(|test| has_timed_out(&test.lines))
+    !log.contains(CRASHED)
+        && !failed.is_empty()
+        && failed.iter().all(|test| has_timed_out(&test.lines))
 }
 
 /// Whether this first line of a panic's message reports a timeout.
@@ -59,7 +67,8 @@ pub(super) fn only_in_node(log: &str) -> bool {
     };
     let mut causes = node_failures(log);
     causes.retain(|fields| !has_any(fields, &NODE_CONSEQUENCES));
-    !log.contains(PANIC) && !causes.is_empty() && causes.iter().all(|it| has_timed_out(it))
+    let has_crashed = log.contains(PANIC) || log.contains(CRASHED) || !log.contains(ENDED);
+    !has_crashed && !causes.is_empty() && causes.iter().all(|it| has_timed_out(it))
 }
 
 /// The fields of each failed test and subtest. Their values' further lines keep some indentation,
@@ -79,7 +88,11 @@ fn node_failures(log: &str) -> Vec<Vec<&str>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{only_in_cargo, only_in_node};
+    use super::{ENDED, only_in_cargo};
+
+    fn only_in_node(log: &str) -> bool {
+        super::only_in_node(&format!("{log}\n{ENDED}"))
+    }
 
     fn cargo_log(outputs: &[&str]) -> String {
         let test = |output| format!("---- a stdout ----\n{output}\n\n");
@@ -101,6 +114,7 @@ mod tests {
             panic("a put is lost\nTIMED OUT: in a log"),
             panic(&format!("assertion `left == right` failed: {status}")),
             "Error: returned by the test".into(),
+            format!("{late}\nCRASHED: the member a has ended"),
         ] {
             assert!(!only_in_cargo(&cargo_log(&[&late, &other])), "{other}");
         }
@@ -132,9 +146,11 @@ mod tests {
             node_failure("error: 'etcdserver: request timed out'\ncode: 'ERR_ASSERTION'"),
             node_failure("exitCode: 1\nerror: 'test failed'"),
             format!("# {}", panic("unreachable")),
+            "# CRASHED: a page has crashed".into(),
         ] {
             assert!(!only_in_node(&format!("{late}{other}")), "{other}");
         }
         assert!(!only_in_node(&parent) && !only_in_node("ok 1 - a\n"));
+        assert!(!super::only_in_node(&late), "the file was killed");
     }
 }

@@ -130,7 +130,11 @@ pub(super) fn fixed_seeds() -> Outcome {
 
 pub(super) fn mutants() -> Outcome {
     let detected = |log: &str| Counts::new(log.matches(": noticed at ").count() as u64, 0);
-    logged("long-mutants", run::cargo().args(["xtask", "vopr", "--mutants"]), detected)
+    logged(
+        "long-mutants",
+        run::cargo().args(["xtask", "vopr", "--keep-seeds", "--mutants"]),
+        detected,
+    )
 }
 
 pub(super) fn clients(prepared: &Prepared) -> Outcome {
