@@ -20,7 +20,9 @@ use futures_util::future::select;
 use futures_util::stream::{iter, once, unfold};
 use futures_util::{SinkExt, Stream, StreamExt};
 use gateway::{Call, Values, error_json, http_status, stream_error_json};
-use http::header::{AUTHORIZATION, CONTENT_TYPE, COOKIE, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
+use http::header::{
+    AUTHORIZATION, CONTENT_TYPE, COOKIE, HOST, ORIGIN, SEC_WEBSOCKET_PROTOCOL, UPGRADE,
+};
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use tokio::sync::mpsc;
@@ -67,6 +69,17 @@ pub(super) fn router(grpc: Router, is_enabled: bool) -> Router {
         .with_state(Gateway { grpc, deduplicator: Arc::new(Deduplicator::new()) })
 }
 
+/// The token in a request's cookie. A browser adds that to the sockets of other origins too, which
+/// `--cors` may admit, so it counts only for a page of this host and port.
+fn cookie_token(headers: &HeaderMap) -> Option<&str> {
+    let text = |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or("?"));
+    let is_own = |origin: &str| origin.split_once("://").is_some_and(|it| Some(it.1) == text(HOST));
+    if !text(ORIGIN).is_none_or(is_own) {
+        return None;
+    }
+    header_values(headers, COOKIE, ';').find_map(|pair| pair.strip_prefix("token="))
+}
+
 async fn answer(State(gateway): State<Gateway>, request: Request) -> Response {
     let Some(call) = gateway::call(request.uri().path()) else {
         return refuse(&Status::not_found("Not Found").into());
@@ -81,13 +94,11 @@ async fn answer(State(gateway): State<Gateway>, request: Request) -> Response {
         // Browsers can set no other header on a WebSocket than the protocols, `Bearer, TOKEN`.
         let protocols = header_values(request.headers(), SEC_WEBSOCKET_PROTOCOL, ',');
         let protocol_token = protocols.skip_while(|protocol| *protocol != BEARER).nth(1);
-        let mut cookies = header_values(request.headers(), COOKIE, ';');
-        let token = protocol_token.or_else(|| cookies.find_map(|pair| pair.strip_prefix("token=")));
+        let token = protocol_token.or_else(|| cookie_token(request.headers()));
         if let Some(Ok(token)) = token.map(|token| token.trim_matches('"').parse()) {
             head.metadata_mut().insert(AUTHORIZATION.as_str(), token);
         }
         let has_protocol = protocol_token.is_some();
-        drop(cookies);
         let mut response =
             upgrade(request, move |socket| serve_websocket_call(gateway.grpc, call, head, socket));
         if has_protocol {
@@ -371,5 +382,26 @@ impl Decoder for JsonCodec {
         let message = bytes.copy_to_bytes(bytes.remaining());
         let json = self.call.response.json(&message);
         json.map(Some).ok_or_else(|| Status::internal("cannot encode the response as JSON"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{COOKIE, HOST, HeaderMap, HeaderValue, ORIGIN, cookie_token};
+
+    #[test]
+    fn a_cookie_counts_only_from_the_own_origin() {
+        for (origin, token) in [
+            (None, Some("t")),
+            (Some("https://etcd.example:2379"), Some("t")),
+            (Some("https://etcd.example:8080"), None),
+            (Some("https://blog.etcd.example:2379"), None),
+            (Some("null"), None),
+        ] {
+            let own = [(HOST, "etcd.example:2379"), (COOKIE, "a=b; token=t")];
+            let all = own.into_iter().chain(origin.map(|origin| (ORIGIN, origin)));
+            let headers = all.map(|(name, value)| (name, HeaderValue::from_static(value)));
+            assert_eq!(cookie_token(&HeaderMap::from_iter(headers)), token, "{origin:?}");
+        }
     }
 }
