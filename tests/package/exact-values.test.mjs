@@ -79,6 +79,11 @@ for (const [host, start] of Object.entries(CLIENTS)) {
       etcd.stm((tx) => tx.get('k/1')),
       NOT_TEXT,
     );
+    const initial = (await etcd.get('k/', ALL)).kvs;
+    for await (const kvs of etcd.live('k/', { ...ALL, initial, onError() {} })) {
+      assert.equal(kvs.length, 1);
+      break;
+    }
     await assert.rejects(etcd.take('k/1'), NOT_TEXT);
   });
 }
@@ -111,7 +116,9 @@ scene('json refuses what it would drop, at any depth and in each write', async (
     (value) => etcd.stm((tx) => tx.put('k', value, { as: json })),
     (value) => etcd.present('k', value, { as: json }),
   ];
-  for (const lost of [new Map([[1, 2]]), new Set([1]), Promise.resolve(1), new Blob(['a'])]) {
+  const collections = [new Map([[1, 2]]), new Set([1]), [1].values(), new Headers({ a: '1' })];
+  const others = [Promise.resolve(1), { then() {} }, new Blob(['a']), new Error('a')];
+  for (const lost of [...collections, ...others]) {
     for (const value of [lost, { a: [{ b: lost }] }, { toJSON: () => lost }])
       for (const write of writes) await assert.rejects(write(value), /^TypeError: JSON /);
   }

@@ -16,7 +16,7 @@ const HOLDERS = {
   async campaign(etcd, meanwhile) {
     const leadership = await etcd.campaign('a', 'me');
     await meanwhile();
-    await leadership.resign();
+    await Promise.all([leadership.resign(), leadership.resign()]);
     await leadership.resign();
   },
 };
@@ -50,3 +50,11 @@ for (const [name, hold] of Object.entries(HOLDERS)) {
     }
   });
 }
+
+test('close waits for a release that has begun', async (t) => {
+  const cluster = await start(t, { members: 1, clock: new kvorum.Clock() });
+  const etcd = cluster.connect();
+  const lock = await etcd.acquire('a');
+  await Promise.all([lock.release(), etcd.close()]);
+  assert.equal(await cluster.client.holder('a'), null);
+});

@@ -32,6 +32,13 @@ for (const [how, end] of Object.entries(ENDS)) {
   });
 }
 
+scene('a subscriber is told to drop its keys when the client closes', async () => {
+  const etcd = await kvorum.open();
+  const view = etcd.live('k');
+  await new Promise((dropped, failed) => view.subscribe(() => etcd.close(), failed, dropped));
+  assert.equal(view.value, undefined);
+});
+
 scene('a new listener gets no value from before', async (stage) => {
   const etcd = await kvorum.open();
   stage.ends({ end: () => etcd.close() });
@@ -58,6 +65,7 @@ scene(
         const [, action, value] = new URL(request.url).pathname.split('/');
         if (action === 'put') await store(env.STORES, 'a').put('k', value);
         view ??= store(env.STORES, 'a').live('k');
+        if (action === 'await') await new Promise((resolve) => view.subscribe(([kv]) => kv.value === value && resolve()));
         if (action === 'listen') await new Promise((resolve, reject) => view.subscribe(resolve, reject));
         return new Response(view.value?.[0]?.value ?? 'none');
       },
@@ -69,5 +77,8 @@ scene(
       assert.equal(await ask('listen'), value);
       await until('the value to go', async () => (await ask('read')) === 'none');
     }
+    // This request subscribes before the end of the last one is noticed.
+    await ask('listen');
+    assert.deepEqual((await Promise.all([ask('await/later'), ask('put/later')]))[0], 'later');
   },
 );

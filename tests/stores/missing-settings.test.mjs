@@ -6,6 +6,7 @@ import { test } from 'node:test';
 
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
+import { sidecarOptions } from '../../worker/package/bin/flags.js';
 import { overVariables, settingsOf } from '../../worker/package/cloudflare/store/options.js';
 import { kvorum } from '../package/installed.mjs';
 
@@ -65,6 +66,11 @@ scene('a directory, an archive and its key must not be undefined', async ({ dir 
     { dir: join(dir, 'data'), archive: { url, key: undefined } },
   ])
     await assert.rejects(kvorum.open(options), UNSET, JSON.stringify(options));
+  await assert.rejects(kvorum.open({ archive: '' }), /archive is a URL or a path/);
   await assert.rejects(kvorum.open({ archive: { url: undefined } }), /the url of an archive/);
   await assert.rejects(kvorum.openStore({ dir: undefined }), /needs a directory/);
+});
+
+test('npx kvorum gives no key to an archive without a key file', () => {
+  assert.equal('key' in sidecarOptions({ archive: 'dir' }).archive, false);
 });

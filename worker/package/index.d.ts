@@ -341,12 +341,12 @@ export type GuestState = 'connecting' | 'catching-up' | 'connected' | 'offline' 
  * listeners, even if connections are lost.
  */
 export interface Live<T = string, V = T> extends AsyncIterable<readonly KeyValue<T, V>[]> {
-  /** The current pairs; `undefined` before the first read, and while no listener keeps them current. */
+  /** The current pairs; `initial` or `undefined` before the first read, and `undefined` once the updates have stopped. */
   readonly value: readonly KeyValue<T, V>[] | undefined;
   /**
    * Calls `hear` with the current pairs, and again after each change. Returns a function that ends
    * this. If an error ends the updates, `fail` is called with it; without `fail`, it becomes an
-   * uncaught error. `drop` is called when the user has changed, and the new one's keys are not read yet.
+   * uncaught error. `drop` is called when the last pairs must no longer be shown: the client has closed, or has another user.
    */
   subscribe(
     hear: (kvs: readonly KeyValue<T, V>[]) => void, fail?: (error: unknown) => void, drop?: () => void,

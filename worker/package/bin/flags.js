@@ -71,7 +71,7 @@ export function sidecarOptions(values) {
       url: flag('archive'),
       interval: flag('archive-interval'),
       keep: flag('archive-keep'),
-      key: file('archive-key-file'),
+      ...(flag('archive-key-file') !== undefined && { key: file('archive-key-file') }),
       restore: flag('archive-restore-at') ?? flag('archive-restore'),
     },
   };

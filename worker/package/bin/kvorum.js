@@ -93,7 +93,7 @@ async function serve() {
     join: values.join,
     name: values.name,
     follow: values.follow,
-    ...values.archive !== undefined && { archive: values.archive },
+    ...values.archive && { archive: values.archive },
     threads: true,
   }).catch((error) => fail(error.message));
   process.stdout.write(`kvorum ready: ${etcd.url}\n`);

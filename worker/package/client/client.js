@@ -184,8 +184,7 @@ export class Client {
   }
 
   async resumeLock(name, id, options = {}) {
-    checkName(name);
-    return resumeLock(this.#ofThisUser(), name, id, checkOptions('resumeLock', options), this.#time);
+    return resumeLock(this.#claimParts(name), name, id, checkOptions('resumeLock', options));
   }
 
   async lock(name, work, options = {}) {

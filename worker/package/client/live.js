@@ -50,6 +50,7 @@ import { IS_WORKER } from './worker-requests.js';
  * @property {(error: unknown) => void} fail
  * @property {() => void} end
  * @property {() => void} drop
+ * @property {RequestLife} [request] in a Worker, the request that has subscribed
  * @property {readonly Pair[]} [delivered] the last value delivered to this listener
  */
 
@@ -211,7 +212,7 @@ export class Live {
     },
     drop = () => {},
   ) {
-    return this.#listen({ onValue, fail, drop, end() {} });
+    return this.#listen({ onValue, fail, drop, end: drop });
   }
 
   /** Returns each value. If several arrive during one iteration, only the newest is returned. */
@@ -258,20 +259,22 @@ export class Live {
 
   /** @param {Listener} listener */
   #listen(listener) {
-    if (this.#request?.hasEnded) this.#leaveRequest();
+    const subscription = { aborted: false };
+    // The request that follows the keys may end while this one goes on.
+    listener.request = this.#lifeOfRequest(subscription, () => this.#takeOver());
+    this.#takeOver();
     this.#listeners.add(listener);
     this.#startOrStop();
     if (this.#state === 'current') this.#notify(listener);
-    let isSubscribed = true;
     // This subscription outlasts a failure of the watch, because the listener then still shows its
     // last keys, which it must drop when the user changes.
     const ignoreUsers = this.#source.calls.users?.onChange(() => {
       this.#dropIfOtherUser();
-      queueMicrotask(() => isSubscribed && listener.drop());
+      queueMicrotask(() => subscription.aborted || listener.drop());
       this.#startOrStop();
     });
     return () => {
-      isSubscribed = false;
+      subscription.aborted = true;
       ignoreUsers?.();
       this.#listeners.delete(listener);
       this.#startOrStop();
@@ -293,8 +296,17 @@ export class Live {
     });
   }
 
-  /** Gives up the watch of a request that has ended, so that the present one starts its own. */
-  #leaveRequest() {
+  /** @param {{ aborted: boolean }} signal @param {() => void} [onBeat] */
+  #lifeOfRequest(signal, onBeat) {
+    const hasRequests = IS_WORKER && !this.#session.transport.capabilities.isOwn;
+    return hasRequests ? new RequestLife(signal, onBeat) : undefined;
+  }
+
+  /** If the request that follows the keys has ended, forgets its listeners, and follows anew. */
+  #takeOver() {
+    if (!this.#request?.hasEnded) return;
+    for (const listener of this.#listeners)
+      if (listener.request?.hasEnded) this.#listeners.delete(listener);
     try {
       this.#following?.abort();
     } catch {
@@ -302,6 +314,7 @@ export class Live {
     }
     this.#stop();
     this.#report(false);
+    this.#startOrStop();
   }
 
   #dropIfOtherUser() {
@@ -334,8 +347,7 @@ export class Live {
     const { calls, range, watch, closedBy, time } = this.#source;
     const { signal: userSignal } = this.#options;
     const signal = anySignal([controller.signal, ...closedBy, userSignal]);
-    if (IS_WORKER && !this.#session.transport.capabilities.isOwn)
-      this.#request = new RequestLife(signal);
+    this.#request = this.#lifeOfRequest(signal);
     const retries = new Retries(
       time,
       this.#options,
@@ -589,12 +601,14 @@ export class Live {
  * @param {Pair} kv
  * @param {ValueType<any> | undefined} as
  */
-function fingerprint({ key, value, modRevision, version }, as) {
+function fingerprint(kv, as) {
   try {
+    const { key, value, modRevision, version } = kv;
     return `${modRevision} ${version} ${key} ${as ? as.encode(value) : value}`;
   } catch {
-    // A type may decode what it cannot encode, as `number` does `Infinity`. Such a pair is always new.
-    return Symbol(key);
+    // A type may decode what it cannot encode, as `number` does `Infinity`, and `initial` may have a
+    // value that is not text. Such a pair is always new.
+    return Symbol();
   }
 }
 

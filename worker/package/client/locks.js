@@ -65,6 +65,12 @@ class Leadership {
 
   #etcd;
   #claim;
+  /**
+   * The last check of the leadership. No call of `resign` may delete the key before it has ended.
+   *
+   * @type {Promise<void> | undefined}
+   */
+  #confirmed;
 
   /** @param {Parts['etcd']} etcd @param {Claim} claim */
   constructor(etcd, claim) {
@@ -92,7 +98,8 @@ class Leadership {
 
   async resign() {
     const claim = this.#claim;
-    if (claim.state === 'held') await claim.confirm();
+    if (claim.state === 'held') this.#confirmed = claim.confirm();
+    await this.#confirmed;
     if (!claim.loss) return claim.resign();
     await claim.release();
     throw claim.loss;

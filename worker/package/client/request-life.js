@@ -8,16 +8,20 @@ const BEAT_MS = 250;
 const SILENCE_MS = 4 * BEAT_MS;
 
 export class RequestLife {
-  #beatAt = 0;
+  #beatAt = Date.now();
 
-  /** @param {AbortSignal} signal ends the beats */
-  constructor(signal) {
+  /**
+   * @param {{ aborted: boolean }} signal ends the beats
+   * @param {() => void} [onBeat] runs within the request
+   */
+  constructor(signal, onBeat) {
     const beat = () => {
       if (signal.aborted) return;
       this.#beatAt = Date.now();
       REAL_TIME.setTimeout(beat, BEAT_MS);
+      onBeat?.();
     };
-    beat();
+    REAL_TIME.setTimeout(beat, BEAT_MS);
   }
 
   get hasEnded() {

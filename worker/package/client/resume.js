@@ -68,7 +68,7 @@ export async function acquire(parts, name, options, waits) {
     throw error;
   }
   await claim.handOver();
-  return lockOf(etcd, name, claim.queuedKey, { ID: lease.id, TTL: lease.ttl }, time);
+  return lockOf(parts, name, claim.queuedKey, { ID: lease.id, TTL: lease.ttl });
 }
 
 /**
@@ -84,13 +84,13 @@ const renewLock = (etcd, name, id, options, time) =>
   });
 
 /**
- * @param {Client} etcd
+ * @param {Parts} parts
  * @param {string} name
  * @param {string} id
  * @param {CallOptions} options
- * @param {Time} time
  */
-export async function resumeLock(etcd, name, id, options, time) {
+export async function resumeLock(parts, name, id, options) {
+  const { etcd, time } = parts;
   checkId(id);
   const holder = await leader(etcd, name, options);
   // The prefix of a lock also contains the keys of nested locks, such as NAME/1. Those do not hold
@@ -100,18 +100,17 @@ export async function resumeLock(etcd, name, id, options, time) {
       kind: 'LockLost',
     });
   const queuedKey = { key: holder.key, revision: holder.createRevision };
-  return lockOf(etcd, name, queuedKey, await renewLock(etcd, name, id, options, time), time);
+  return lockOf(parts, name, queuedKey, await renewLock(etcd, name, id, options, time));
 }
 
 /**
- * @param {Client} etcd
+ * @param {Parts} parts
  * @param {string} name
  * @param {{ key: string, revision: number }} queuedKey
  * @param {{ ID: string, TTL: unknown }} granted
- * @param {Time} time
  * @returns {Lock}
  */
-function lockOf(etcd, name, { key, revision }, granted, time) {
+function lockOf({ outlasting: etcd, locks, time }, name, { key, revision }, granted) {
   const lease = new Lease(etcd, time, granted);
   /**
    * Whether the lock was still held when its release began. A further call must not take the
@@ -139,6 +138,11 @@ function lockOf(etcd, name, { key, revision }, granted, time) {
     id: lease.id,
     ttl: lease.ttl,
     held: { key, createRevision: revision },
-    release: taking('release', 0, release),
+    release: taking('release', 0, async () => {
+      const released = release();
+      // A release has two steps, and `close` waits for both.
+      locks.add({ ended: released.catch(() => {}), interrupt() {}, abandon() {} });
+      await released;
+    }),
   };
 }

@@ -37,12 +37,12 @@ export function exactText(key, bytes) {
  */
 export function withText(pair, bytes, field = 'value') {
   try {
-    Object(pair)[field] = exactText(pair.key, bytes);
-  } catch (error) {
+    Object(pair)[field] = strictText(bytes);
+  } catch {
+    // The bytes may be part of a message whose buffer is used again.
+    const copy = new Uint8Array(bytes);
     Object.defineProperty(pair, field, {
-      get() {
-        throw error;
-      },
+      get: () => exactText(pair.key, copy),
       enumerable: true,
       configurable: true,
     });

@@ -18,35 +18,32 @@ import { exactText, lacksText, strictText } from './text.js';
 const textOf = (data) => (ArrayBuffer.isView(data) ? strictText(data) : data);
 
 /**
- * The advice for each type whose contents `JSON.stringify` would drop.
+ * Throws for an object whose contents `JSON.stringify` would drop.
  *
- * @type {Record<string, string | undefined>}
+ * @param {string} field
+ * @param {any} value after its `toJSON`
  */
-const NOT_IN_JSON = {
-  Map: 'convert it with Object.fromEntries',
-  Set: 'convert it with Array.from',
-  Promise: 'await it',
-  WeakMap: 'leave it out',
-  WeakSet: 'leave it out',
-  ArrayBuffer: 'put it without the option as',
-};
-
-/** @param {string} field @param {unknown} value after its `toJSON` */
 function refuseLosses(field, value) {
-  if (typeof value !== 'object' || value === null) return value;
-  const place = field ? ` in the field ${JSON.stringify(field)}` : '';
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  const [tag, place] = [tagOf(value), field && ` in the field ${JSON.stringify(field)}`];
   if (isBlob(value)) throw new TypeError(`JSON has none of the contents${place}. ${BLOB_ADVICE}`);
-  const advice = NOT_IN_JSON[tagOf(value)];
-  if (advice) throw new TypeError(`JSON cannot encode the ${tagOf(value)}${place}: ${advice}`);
+  if (typeof value.then === 'function')
+    throw new TypeError(`JSON cannot encode the promise${place}: await it`);
+  const hasContents = Symbol.iterator in value || /Error|Weak|ArrayBuffer/.test(tag);
+  if (hasContents && !ArrayBuffer.isView(value) && Object.keys(value).length === 0)
+    throw new TypeError(
+      `JSON cannot encode the ${tag}${place}: make it an array or a plain object`,
+    );
   return value;
 }
 
 /** @type {ValueType} */
 export const json = {
   encode(value) {
-    const text = JSON.stringify(value, refuseLosses);
+    const text = JSON.stringify(value);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
-    return text;
+    // A replacer is many times slower, and what it refuses would be written as `{}`.
+    return text.includes('{}') ? JSON.stringify(value, refuseLosses) : text;
   },
   // Some editors begin a file of JSON with a byte order mark.
   decode: (data) => JSON.parse(textOf(data).replace(/^\uFEFF/, '')),

@@ -55,7 +55,10 @@ export const OPEN_OPTIONS = {
   interactive: FLAG,
   listen: ADDRESS,
   follow: either(TEXT, OBJECT),
-  archive: protecting(either(TEXT, OBJECT), 'to have no archive'),
+  archive: protecting(
+    either(optionType('a URL or a path', DIRECTORY.has), OBJECT),
+    'to have no archive',
+  ),
   seed: NUMBER,
   clock: CLOCK,
 };

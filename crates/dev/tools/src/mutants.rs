@@ -54,7 +54,8 @@ pub(crate) fn check() -> Result<()> {
 }
 
 /// Checks that the simulator detects each faulty host and each mutant whose name contains `filter`.
-/// It tries the recorded seed first, searches from seed 0 on, and records the seeds that it finds.
+/// It tries the recorded seed first, searches from seed 0 on, and records the seeds that it finds,
+/// unless it `keeps_seeds`.
 pub(crate) fn run(filter: &str, keeps_seeds: bool) -> Result<()> {
     run::run(run::command(compile::program("vopr")?).args(["mutants", filter]))?;
     let (mutants, mut seeds) = (read()?, read_seeds()?);
