@@ -101,6 +101,12 @@ pub(crate) const STEPS: &[Step] = &[
         run: |prepared| scripts::run("browser", Form::Usual, prepared),
     },
     Step {
+        name: "native",
+        about: "the program in real time, with etcd's clients and beside the real etcd",
+        needs: &[Need::Etcd, Need::NativeTests],
+        run: native::program,
+    },
+    Step {
         name: "package",
         about: "the npm package, installed from its tarball in an empty directory",
         needs: PACKAGED,
@@ -111,12 +117,6 @@ pub(crate) const STEPS: &[Step] = &[
         about: "stores and clusters of Durable Objects under workerd",
         needs: PACKAGED,
         run: |prepared| scripts::run("edge", Form::Usual, prepared),
-    },
-    Step {
-        name: "native",
-        about: "the program in real time, with etcd's clients and beside the real etcd",
-        needs: &[Need::Etcd, Need::NativeTests],
-        run: native::program,
     },
     Step {
         name: "checkers",
