@@ -33,7 +33,9 @@ Running.prototype.call = async function (...args) {
 };
 
 /** A value that begins with `@` names its author. */
-function allow({ value = '', claims }) {
+function allow({ bytes, claims }) {
+  // The fuzzer also writes values that are not text.
+  const value = new TextDecoder().decode(bytes.value);
   if (value.startsWith('@') && value.split(' ')[0] !== claims.user)
     return `${value} was sent as another user, ${claims.user}`;
   return !value.includes('!') || 'no shouting';
