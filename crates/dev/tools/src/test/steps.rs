@@ -22,7 +22,7 @@ pub(super) const SKIPPED_VERB: &str = "Skipped";
 /// A step that prints nothing for this long hangs.
 const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
 
-/// The same for long tests, some of which are silent for half an hour.
+/// A long test may be silent for half an hour, and hangs after this time.
 const MAX_LONG_SILENCE: Duration = Duration::from_secs(60 * 60);
 
 /// The requirements of steps besides Rust, in the order in which they are prepared.
