@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { timedOut } from './timeouts.mjs';
 import { until } from './until.mjs';
 
 /**
@@ -69,5 +70,5 @@ export function firstRead(evaluate) {
 export function assertBack({ revision }, { acknowledged, after }) {
   console.log(`# back after ${Math.round(after)} ms`);
   assert.ok(revision >= acknowledged, `it read revision ${revision} of ${acknowledged}`);
-  if (after > BACK_MS) throw new Error(`waited ${Math.round(after)} ms for the page to be back`);
+  if (after > BACK_MS) throw timedOut(`waited ${Math.round(after)} ms for the page to be back`);
 }

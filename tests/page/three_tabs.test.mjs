@@ -2,22 +2,14 @@
 
 import assert from 'node:assert/strict';
 
-import { LONG, scene } from '../lib/scene.mjs';
+import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Writer } from '../lib/writer.mjs';
 import { KEEP_PRIORITY } from './lib/page.mjs';
 
 const MEMBERS = ['1', '2', '3'];
 
-/**
- * From the moment at which the leader's tab is told to close until a write of a later term is
- * acknowledged to an etcdctl, whose own start counts, too.
- */
-const TAKEOVER_MS = 2000;
-
-/** A machine that is busy with something else may miss it now and then, a product may not. */
-const TAKEOVER_TRIES = LONG ? 3 : 1;
-
+// The simulator's script `leader-crash` checks how soon another member leads.
 scene('the leader’s tab is closed while puts run', async (stage) => {
   const hub = await stage.hub();
   const browser = await stage.browser(hub, [KEEP_PRIORITY]);
@@ -28,11 +20,8 @@ scene('the leader’s tab is closed while puts run', async (stage) => {
 
   // Playwright gets a copy of each frame of the pages' sockets, and must not fall behind.
   const writer = stage.ends(new Writer(hub.etcdctl, 'w/', () => browser.context.cookies()));
-  const gaps = [];
-  do {
-    gaps.push(await closeLeader(browser, tabs, writer));
-    console.log(`# a write succeeded ${gaps.at(-1)} ms after the leader's tab was closed`);
-  } while (gaps.at(-1) >= TAKEOVER_MS && gaps.length < TAKEOVER_TRIES);
+  const gap = await closeLeader(browser, tabs, writer);
+  console.log(`# a write succeeded ${gap} ms after the leader's tab was closed`);
   await writer.end();
 
   const revision = await lastRevision(hub);
@@ -41,7 +30,6 @@ scene('the leader’s tab is closed while puts run', async (stage) => {
     return cards.every((card) => card.revision === String(revision));
   }));
   await assertWritten(hub, writer);
-  if (LONG) assert.ok(gaps.at(-1) < TAKEOVER_MS, `writes succeeded only after ${gaps.join(', ')} ms`);
 });
 
 /** Closes the leader's tab, opens it again, and answers how long writes were held up. */
