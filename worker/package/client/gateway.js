@@ -43,7 +43,8 @@ export class Gateway {
   /** `token` is for whoever stands before the servers, or for them; `fetch` is the caller's own. */
   constructor(urls, { headers, token, fetch } = {}) {
     this.#urls = [urls].flat().map((url) => {
-      const { protocol, origin, pathname } = new URL(url);
+      const { protocol, origin, pathname, search, hash } = new URL(url);
+      if (search || hash) throw new TypeError(`the address of ${origin} has a query or a fragment, which no request would have: remove it`);
       if (protocol !== 'http:' && protocol !== 'https:') {
         throw new TypeError(`a server's address begins with http:// or https://, and not ${url}`);
       }

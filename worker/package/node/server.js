@@ -37,8 +37,9 @@ const tooLarge = (bytes, max) => new EtcdError(
  * `unref`, the server does not keep the process alive.
  */
 export async function listen(cluster, address, { unref = false } = {}) {
-  const { hostname, port, protocol } = new URL(address);
+  const { hostname, port, protocol, pathname, search } = new URL(address);
   if (protocol !== 'http:') throw new TypeError(`a server listens at http://…, and not ${protocol}//${hostname}`);
+  if (pathname !== '/' || search) throw new TypeError('a server listens at the root of its host: remove the path and the query from its address');
   const isWildcard = WILDCARDS.includes(hostname);
   const url = () => `http://${hostname}:${server.address()?.port}`;
   // The cluster as a client sees it that has asked for this host.

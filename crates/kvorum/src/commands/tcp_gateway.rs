@@ -58,6 +58,9 @@ struct Members {
 
 /// Forwards connections until the process ends.
 pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
+    for endpoint in &args.endpoints {
+        ctl::check_endpoint(endpoint).map_err(|why| anyhow!("--endpoints: {why}"))?;
+    }
     let addresses =
         args.endpoints.iter().map(|endpoint| ctl::split_endpoint(&ctl::without_login(endpoint)).1);
     let all = addresses

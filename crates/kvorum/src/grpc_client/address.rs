@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ctl::{Target, split_endpoint};
+use ctl::{Target, check_endpoint, split_endpoint};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -27,6 +27,7 @@ type TlsConfig = (ServerName<'static>, Arc<ClientConfig>);
 impl Address {
     /// Parses `HOST:PORT`, `http://…`, `https://…`, `unix://PATH` or `unixs://PATH`.
     pub(crate) fn parse(text: &str, target: &Target) -> Result<Self, String> {
+        check_endpoint(text)?;
         let prefers_tls = target.tls || uses_tls(target);
         let (scheme, address) = split_endpoint(text);
         let (use_tls, is_unix) = match &*scheme {

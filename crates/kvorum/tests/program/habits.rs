@@ -40,11 +40,20 @@ fn start_with_tls(dir: &Path) -> Server {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_endpoint_may_lack_its_host_or_have_a_path() {
+async fn an_endpoint_may_lack_its_host_but_has_no_path() {
     let server = start_one().await;
     let port = server.client;
-    for endpoint in [format!(":{port}"), format!("HTTP://:{port}/health?a=b")] {
+    for endpoint in [format!(":{port}"), format!("HTTP://:{port}/")] {
         assert_eq!(ctl_at(&endpoint, &["put", "a", "b"], b"").out, "OK\n", "{endpoint}");
+    }
+    let (root, staging) = (format!(":{port}"), format!("http://:{port}/staging"));
+    for (endpoint, args) in [
+        (&staging, vec!["put", "a", "c"]),
+        (&root, vec!["diff", "--to", &*staging]),
+        (&root, vec!["make-mirror", &*staging]),
+    ] {
+        let refused = ctl_at(endpoint, &args, b"");
+        assert!(refused.code != Some(0) && refused.err.contains("has a path"), "{refused:?}");
     }
 }
 

@@ -44,6 +44,9 @@ pub(super) async fn run(
 ) -> Result<Ended> {
     let (program, args) = line.split_first().expect("the command is required");
     let spawn = |command: &mut Command| {
+        for name in inherited_flags() {
+            command.env_remove(name);
+        }
         command.args(args).envs(variables.iter().map(|(name, value)| (name, value))).spawn()
     };
     let mut signals = Signals::before_start().context("cannot listen to signals")?;
@@ -69,6 +72,12 @@ pub(super) async fn run(
     let linger = if signals.has_received { LINGER_AFTER_SIGNAL } else { LINGER };
     end_leftovers(&format!("{name}={value}"), linger).await;
     Ok(status.context("cannot wait for the command")?.into())
+}
+
+/// The variables with which etcdctl would reach another cluster, such as the team's real one.
+fn inherited_flags() -> impl Iterator<Item = OsString> {
+    let names = std::env::vars_os().map(|(name, _)| name);
+    names.filter(|name| name.as_encoded_bytes().starts_with(b"ETCDCTL_") && name != "ETCDCTL_API")
 }
 
 async fn end_leftovers(marker: &str, linger: Duration) {

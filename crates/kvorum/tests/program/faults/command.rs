@@ -50,6 +50,13 @@ fn the_command_gets_a_cluster_and_its_faults() {
 }
 
 #[test]
+fn the_command_inherits_no_endpoints() {
+    let mut test = script(&["--members", "1"], r#"echo "$ETCDCTL_ENDPOINTS,$ETCDCTL_API""#);
+    test.env("ETCDCTL_ENDPOINTS", "127.0.0.1:1").env("ETCDCTL_API", "3");
+    assert_eq!(output(&mut test).out, ",3\n");
+}
+
+#[test]
 fn ctl_passes_arguments_that_are_not_text() {
     let lines = r#"key=$(printf '\377\376'); "$0" ctl fault lose-answer "$key"
         ctl put "$key" "$key" || ctl get "$key" --hex"#;
