@@ -163,8 +163,8 @@ scene('open restores any revision from an encrypted directory', async (stage) =>
       console.log(atob((await etcd.call('kv/range', { key: btoa('a') })).kvs[0].value));
       await etcd.close();
     }
-    for (const wrong of [{ key: undefined, restore: true }, { interval: 5 }, { intervall: '5s' }]) {
-      await open({ archive: { ...archive, ...wrong } }).catch(({ message }) => console.log(message));
+    for (const wrong of [{ restore: true }, { interval: 5 }, { intervall: '5s' }]) {
+      await open({ archive: { url: archive.url, ...wrong } }).catch(({ message }) => console.log(message));
     }
   `);
   assert.match(
