@@ -6,8 +6,11 @@ import { test } from 'node:test';
 
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
+import { secondaryStorage } from '../../worker/package/adapters/better-auth.js';
+import { driver } from '../../worker/package/adapters/unstorage.js';
 import { sidecarOptions } from '../../worker/package/bin/flags.js';
 import { overVariables, settingsOf } from '../../worker/package/cloudflare/store/options.js';
+import { signToken } from '../../worker/package/cloudflare/store/tokens.js';
 import { kvorum } from '../package/installed.mjs';
 
 const KEY = 'k'.repeat(32);
@@ -69,6 +72,26 @@ scene('a directory, an archive and its key must not be undefined', async ({ dir 
   await assert.rejects(kvorum.open({ archive: '' }), /archive is a URL or a path/);
   await assert.rejects(kvorum.open({ archive: { url: undefined } }), /the url of an archive/);
   await assert.rejects(kvorum.openStore({ dir: undefined }), /needs a directory/);
+});
+
+test('an unset invitation, or an unset cluster to follow, starts no new cluster', async () => {
+  const start = async (options) => (await kvorum.open(options)).close();
+  for (const name of ['join', 'follow']) {
+    await assert.rejects(start({ [name]: undefined }), UNSET, name);
+    await assert.rejects(start({ [name]: '' }), /and not the string ""/, name);
+  }
+});
+
+scene('a prefix and the limits of a token must not be undefined', async (stage) => {
+  const etcd = await kvorum.openStore({ dir: join(stage.dir, 'data') });
+  stage.ends({ end: () => etcd.close() });
+  for (const call of [
+    () => secondaryStorage(etcd, { prefix: undefined }),
+    () => driver(etcd, { prefix: undefined }),
+    () => etcd.export({ prefix: undefined }),
+    () => signToken(KEY, { store: 'a', access: 'write', ttl: 60, limits: undefined }),
+  ])
+    await assert.rejects(async () => call(), UNSET, `${call}`);
 });
 
 test('npx kvorum gives no key to an archive without a key file', () => {

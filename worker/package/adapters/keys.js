@@ -2,7 +2,7 @@
 
 import { endOfPrefix, toBytes } from '../client/bytes.js';
 import { Code } from '../client/error.js';
-import { CHECKED_LATER, TEXT } from '../client/option-types.js';
+import { CHECKED_LATER, TEXT, protecting } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 
 /** @import { OptionTypes } from '../client/options.js' */
@@ -38,7 +38,11 @@ export class Keys {
    * @param {OptionTypes} [otherOptions]
    */
   constructor(adapter, etcd, options, defaultPrefix, otherOptions = {}) {
-    checkOptions(adapter, options, { prefix: TEXT, stores: CHECKED_LATER, ...otherOptions });
+    checkOptions(adapter, options, {
+      prefix: protecting(TEXT, `to use ${defaultPrefix}, which others may share`),
+      stores: CHECKED_LATER,
+      ...otherOptions,
+    });
     const { prefix = defaultPrefix, stores } = options;
     if (stores !== undefined) checkStores(adapter, etcd, stores);
     this.#adapter = adapter;

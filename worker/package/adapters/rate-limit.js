@@ -4,6 +4,7 @@
 // So a hit is one increment, and knows when its window ends without asking. Each limiter must name
 // its prefix, or page views would use up logins.
 
+import { TEXT } from '../client/option-types.js';
 import { shown } from '../client/options.js';
 import { Keys } from './keys.js';
 
@@ -23,7 +24,7 @@ const NO_PREFIX =
  * @returns {RateLimitStore}
  */
 export function rateLimitStore(etcd, options = {}) {
-  const keys = new Keys('rateLimitStore', etcd, options, '');
+  const keys = new Keys('rateLimitStore', etcd, options, '', { prefix: TEXT });
   const { prefix } = options;
   if (!prefix) throw new TypeError(NO_PREFIX);
   /** @type {{ windowMs: number, folder: string } | { refusal: string }} */

@@ -90,9 +90,9 @@ async function serve() {
     ...!values['in-memory'] && { dir: values['data-dir'] },
     members: values.members && Number(values.members),
     listen: values['listen-client-urls'],
-    join: values.join,
+    ...values.join !== undefined && { join: values.join },
     name: values.name,
-    follow: values.follow,
+    ...values.follow && { follow: values.follow },
     ...values.archive && { archive: values.archive },
     threads: true,
   }).catch((error) => fail(error.message));

@@ -10,6 +10,7 @@ import {
   SIGNAL,
   TEXT,
   optionType,
+  protecting,
 } from './option-types.js';
 
 /** @import { OptionTypes } from './options.js' */
@@ -125,7 +126,7 @@ export const KNOWN_OPTIONS = {
   invite: { ...CALL, uses: INTEGER, seconds: INTEGER, observes: FLAG, votes: FLAG },
   call: CALL,
   backup: CALL,
-  export: { ...CALL, prefix: DATA },
+  export: { ...CALL, prefix: protecting(DATA, 'to export all keys') },
 };
 
 /**

@@ -20,10 +20,11 @@ export const WASM = either(
   BYTES,
   optionType('a compiled module', (value) => value instanceof WebAssembly.Module),
 );
-export const DIRECTORY = optionType(
-  'the path of a directory',
-  (value) => TEXT.has(value) && value !== '',
-);
+/** @param {string} name */
+const someText = (name) => optionType(name, (value) => TEXT.has(value) && value !== '');
+
+export const DIRECTORY = someText('the path of a directory');
+const LINK = optionType('an invitation link', (value) => ADDRESS.has(value) && value !== '');
 export const QUOTA = optionType(
   'a number of bytes',
   (value) => Number.isSafeInteger(value) && value > 0,
@@ -48,17 +49,14 @@ export const OPEN_OPTIONS = {
   ...MEMBER_OPTIONS,
   dir: protecting(DIRECTORY, 'to keep the data in memory'),
   members: CHECKED_LATER,
-  join: either(ADDRESS, FUNCTION),
+  join: protecting(either(LINK, FUNCTION), 'to start a new cluster'),
   joining: OBJECT,
   name: TEXT,
   offline: FLAG,
   interactive: FLAG,
   listen: ADDRESS,
-  follow: either(TEXT, OBJECT),
-  archive: protecting(
-    either(optionType('a URL or a path', DIRECTORY.has), OBJECT),
-    'to have no archive',
-  ),
+  follow: protecting(either(someText('a URL'), OBJECT), 'to start a cluster of its own'),
+  archive: protecting(either(someText('a URL or a path'), OBJECT), 'to have no archive'),
   seed: NUMBER,
   clock: CLOCK,
 };

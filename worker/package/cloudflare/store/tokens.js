@@ -8,7 +8,7 @@
 
 import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
-import { CHECKED_LATER, FLAG } from '../../client/option-types.js';
+import { CHECKED_LATER, FLAG, protecting } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { OTHER_ORIGIN, isFromOtherOrigin } from '../../http/routes.js';
 import { bytesOf, checkExpiry, checkName, checkPrefix, invalidToken } from './calls.js';
@@ -108,7 +108,11 @@ function checkPrefixesAreMeant(scope, wayOut = 'pass barePrefix: true') {
 /** @type {typeof import('../index.js').signToken} */
 export async function signToken(secret, scope) {
   checkSecret(secret);
-  checkOptions('signToken', scope, { ...SCOPE_OPTIONS, ttl: CHECKED_LATER, limits: CHECKED_LATER });
+  checkOptions('signToken', scope, {
+    ...SCOPE_OPTIONS,
+    ttl: CHECKED_LATER,
+    limits: protecting(CHECKED_LATER, 'for a token without limits'),
+  });
   checkPrefixesAreMeant(scope);
   const { store, access, prefix, readPrefix, claims: own } = checkScope(scope);
   if (!Number.isFinite(scope.ttl) || scope.ttl <= 0) {
