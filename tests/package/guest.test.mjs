@@ -326,6 +326,37 @@ scene('a guest keeps its copy if --force-new-cluster has removed it', async (sta
   assert.equal((await foldersIn(join(stage.dir, 'guest'))).length, 1);
 });
 
+scene("a guest's presences and locks end when it returns as another user", async (stage) => {
+  const { invite, open, operator } = await start(stage);
+  let user = 'ann';
+  const etcd = await open({ join: async () => `${await invite()}&user=${user}` });
+  const idOf = async () => (await etcd.status()).memberId;
+  const returnAs = async (next) => {
+    const ID = await idOf();
+    user = next;
+    await operator.call('cluster/member/remove', { ID });
+    await until('a new member', async () => (await idOf()) !== ID);
+    await etcd.put('k', '');
+  };
+  const presence = await etcd.namespace('n/').present('ann', '', { ttl: 600 });
+  const leadership = await etcd.campaign('leader', 'ann', { ttl: 600 });
+  const lease = await etcd.lease(600);
+  const work = async ({ signal }) => {
+    const signals = [presence.signal, leadership.signal, signal];
+    const kinds = () => signals.map(({ reason }) => reason?.kind);
+    await returnAs('ann');
+    assert.deepEqual(kinds(), [undefined, undefined, undefined]);
+    await lease.timeToLive();
+    await returnAs('bo');
+    assert.deepEqual(kinds(), ['UserChanged', 'LockLost', 'LockLost']);
+    await assert.rejects(lease.timeToLive(), { kind: 'UserChanged' });
+    user = 'checked';
+  };
+  await assert.rejects(etcd.lock('lock', work, { ttl: 600 }), { kind: 'LockLost' });
+  assert.equal(user, 'checked');
+  assert.equal((await etcd.present('bo', '')).signal.aborted, false);
+});
+
 scene("a removed guest's unsent writes apply only as the same user", async (stage) => {
   const { invite, open, operator } = await start(stage);
   await invite();

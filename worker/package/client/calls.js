@@ -44,7 +44,7 @@ export class Calls {
   }
 
   /**
-   * @param {{ session: Session }} owner
+   * @param {{ session: Session, until?: AbortSignal }} owner `until` pins a guest's calls to a user
    * @param {Key} namespace
    * @param {State} state
    */
@@ -62,6 +62,12 @@ export class Calls {
     return this.#owner.session;
   }
 
+  /** The signal of the next change of user, unless these calls keep their user. */
+  get userChanged() {
+    if (this.users) return this.session.ended;
+    return this.#owner.until ? undefined : this.session.authorEnded;
+  }
+
   get locks() {
     return this.#state.locks;
   }
@@ -74,7 +80,8 @@ export class Calls {
 
   /** Returns calls that stay bound to the current user, even if the client's user changes. */
   pinned() {
-    return new Calls({ session: this.session }, this.namespace, this.#state);
+    const { session } = this;
+    return new Calls({ session, until: session.authorEnded }, this.namespace, this.#state);
   }
 
   /** Like `pinned`, but the calls also work while the client closes, to renew and release locks. */
@@ -141,6 +148,7 @@ export class Calls {
   #send(call) {
     call.signal?.throwIfAborted();
     if (this.#state.phase === 'closed') throw closed();
+    this.#owner.until?.throwIfAborted();
     const { session } = this;
     const answer = session.send(call, this.#state.phase === 'outlasting');
     if (!call.isRead || !this.users) return answer;

@@ -291,10 +291,10 @@ export class Client {
 
   // A client for work that outlasts its call, and must not go on as another user.
   #ofThisUser() {
-    const { users, session } = this.#calls;
-    if (!users) return this;
-    if (!this.#pinned || this.#pinned.#calls.session !== session) {
-      const outer = [...this.#closedBy, session.ended];
+    const { userChanged } = this.#calls;
+    if (!userChanged) return this;
+    if (this.#pinned?.#closedBy.at(-1) !== userChanged) {
+      const outer = [...this.#closedBy, userChanged];
       this.#pinned = new Client(this.#way, undefined, this.#time, outer, this.#calls.pinned());
     }
     return this.#pinned;
@@ -304,7 +304,7 @@ export class Client {
     checkName(name);
     const { locks, session } = this.#calls;
     const outlasting = new Client(this.#way, undefined, this.#time, undefined, this.#calls.outlasting());
-    return { etcd: this.#ofThisUser(), outlasting, locks, userChanged: session.ended, time: this.#time };
+    return { etcd: this.#ofThisUser(), outlasting, locks, userChanged: session.ended ?? session.authorEnded, time: this.#time };
   }
 
   // What changes nothing may be asked twice.

@@ -106,6 +106,12 @@ export class Session {
    * @type {string | undefined}
    */
   #author;
+  /**
+   * For a guest, is aborted and replaced when its member has joined again as another user.
+   *
+   * @type {AbortController | undefined}
+   */
+  #authorOver;
 
   /**
    * @param {Transport} transport
@@ -121,7 +127,9 @@ export class Session {
     this.#reach = isInteractive ? new (guest ? GuestReach : Reach)(transport, time) : undefined;
     this.#backlog =
       transport.url === undefined && !isInteractive ? undefined : new Backlog(isInteractive);
-    if (guest) watchContact(transport, time, undefined, (_, { user }) => this.#recordAuthor(user));
+    if (!guest) return;
+    this.#authorOver = new AbortController();
+    watchContact(transport, time, undefined, (_, { user }) => this.#recordAuthor(user));
   }
 
   /**
@@ -185,20 +193,27 @@ export class Session {
       if (!write.hasBegun) write.fail(withOutcome(error, !write.isApplied));
   }
 
+  /** For a guest, the signal that is aborted when it has joined again as another user. */
+  get authorEnded() {
+    return this.#authorOver?.signal;
+  }
+
   /** Returns a function that throws if a guest has joined again as another user since this call. */
   pinAuthor() {
-    const author = this.#author;
-    return () => {
-      if (author === undefined || author === this.#author) return;
-      const text = 'kvorum: the user has changed: the member has joined again as somebody else';
-      throw withOutcome(new EtcdError(Code.Unauthenticated, text, { kind: 'UserChanged' }), true);
-    };
+    const signal = this.authorEnded;
+    return () => signal?.throwIfAborted();
   }
 
   /** @param {string | undefined} user */
   #recordAuthor(user) {
-    if (this.#author === undefined) for (const write of this.#queue.pending) write.author = user;
-    this.#author = user ?? this.#author;
+    const [last, over] = [this.#author, this.#authorOver];
+    if (last === undefined) for (const write of this.#queue.pending) write.author = user;
+    this.#author = user ?? last;
+    if (last === undefined || last === this.#author) return;
+    this.#authorOver = new AbortController();
+    const text = 'kvorum: the user has changed: the member has joined again as somebody else';
+    const reason = new EtcdError(Code.Unauthenticated, text, { kind: 'UserChanged' });
+    over?.abort(withOutcome(reason, true));
   }
 
   /** @param {Promise<unknown>} answer */
