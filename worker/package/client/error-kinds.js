@@ -60,8 +60,7 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
 const WRAPPER =
   /^(rpc error: code = \w+ desc = |kvorum: (this member (is refused|has halted): )?)?(member .*? refuses it: )?/;
 const DENIED = 'etcdserver: permission denied: ';
-export const REMOVED_BY_FORK =
-  "That cluster was forced from one member's data, so this directory may have newer changes";
+export const NEWER_CHANGES = 'so this directory may have newer changes';
 
 /**
  * The kind of an error that has come over a connection, or of the reason of a halt.
@@ -110,12 +109,12 @@ export const reasonOfDenial = (text) =>
   text.startsWith(DENIED) ? text.slice(DENIED.length) : undefined;
 
 /**
- * Whether a member was removed by `--force-new-cluster`, and so may have the only copy of some
- * changes.
+ * Whether a member was removed by a cluster that was forced or rolled back, and so may have the only
+ * copy of some changes.
  *
  * @param {unknown} reason
  */
-export const isRemovalByFork = (reason) => String(reason).includes(REMOVED_BY_FORK);
+export const mayHaveNewerChanges = (reason) => String(reason).includes(NEWER_CHANGES);
 
 /**
  * The revision at which a watch was canceled as too large, or undefined for any other reason.

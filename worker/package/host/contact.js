@@ -188,7 +188,7 @@ export class Contact {
     if (state === 'catching-up') return `${OFFLINE}: it has not caught up with the leader yet`;
     const relay = this.#options.relay[0].replace(/\?.*/, '');
     if (socket.closeCode === CloseCode.Uninvited)
-      return `${OFFLINE}: ${relay} admits no members, so this one was probably removed; ask for a new invitation`;
+      return `${OFFLINE}: ${relay} admits no members, and no member has told this one of a removal; ask for a new invitation`;
     if (socket.isOpen || socket.closeCode === CloseCode.Full)
       return `${OFFLINE}: no leader answers at ${relay}; a majority of the voters must be running`;
     const origin = globalThis.location?.origin;

@@ -5,6 +5,7 @@
 //   copy-ADDRESS   the member has once had all data of the cluster at this address
 //   used-DIGITS    the member has had the invitation whose key ends with these digits
 //   deleting-copy  the member's folder may be incomplete, and has to go
+//   newer-changes  a cluster that was forced or rolled back has removed the member
 //
 // A directory with a used invitation and no member's folder is that of a member that was removed.
 
@@ -22,6 +23,7 @@ import { memberName, partsOfName } from '../client/member-names.js';
 const JOINED = /^joined-(.+)$/;
 const COPY = /^copy-(ws.+)$/;
 const USED = /^used-[0-9a-f]{6}$/;
+const NEWER = /^newer-changes$/;
 const DELETING = 'deleting-copy';
 /** The longest name of a file. */
 const NAME_CHARS = 255;
@@ -140,6 +142,15 @@ export class GuestDirectory {
       await this.#files.mark(this.#dir, usedName(invitation));
   }
 
+  async hasNewerChanges() {
+    return (await this.#find(NEWER)).length > 0;
+  }
+
+  /** @param {boolean} hasThem */
+  async recordNewerChanges(hasThem) {
+    await (hasThem ? this.#files.mark(this.#dir, 'newer-changes') : this.#remove(NEWER));
+  }
+
   async isOfRemovedMember() {
     const { hasBegun } = recordedIn(await this.#files.names(this.#dir));
     return !hasBegun && (await this.#find(USED)).length > 0;
@@ -150,6 +161,7 @@ export class GuestDirectory {
     // A full disk must not prevent the deletion.
     await this.#files.mark(this.#dir, DELETING).catch(() => {});
     await this.#remove(COPY);
+    await this.#remove(NEWER);
     const { name, hasBegun } = recordedIn(await this.#files.names(this.#dir));
     if (name !== undefined && hasBegun) await this.#files.remove(this.#dir, name);
     await this.#files.remove(this.#dir, DELETING);

@@ -1,14 +1,14 @@
 // The errors of a guest, and the groups of error kinds by which it decides whether to join again.
 
 import { OFFLINE } from '../client/copy.js';
-import { REMOVED_BY_FORK, isKind, isRemovalByFork, kindOfText } from '../client/error-kinds.js';
+import { NEWER_CHANGES, isKind, kindOfText, mayHaveNewerChanges } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { errorOfEnded } from './starts.js';
 
 export const UNINVITED = 'kvorum: this member needs an invitation';
 export const REMOVED =
   'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
-const REMOVED_WITH_COPY = `kvorum: the member has been permanently removed from the cluster. ${REMOVED_BY_FORK}. To join as a new member, delete the directory or choose another one`;
+export const REMOVED_WITH_COPY = `kvorum: the member has been permanently removed from the cluster. That cluster was forced from one member's data or rolled back, ${NEWER_CHANGES}. To join as a new member, delete the directory or choose another one`;
 export const TIMED_OUT = 'etcdserver: request timed out';
 export const closedError = () => new EtcdError(Code.Aborted, 'this client is closed');
 export const otherUserError = () =>
@@ -35,13 +35,18 @@ export const isRefusal = (error) =>
  */
 export function endError(reason) {
   if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
-  return errorOfEnded(isRemovalByFork(reason) ? REMOVED_WITH_COPY : REMOVED);
+  return errorOfEnded(mayHaveNewerChanges(reason) ? REMOVED_WITH_COPY : REMOVED);
 }
 
-/** @param {string} reason */
+/**
+ * The error for a refusal. That is never a removal, because it may be a relay's.
+ *
+ * @param {string} reason
+ */
 export function refusalError(reason) {
   const kind = kindOfText(reason);
-  if (kind === 'MemberRemoved') return endError(reason);
   const advice = kind === 'ClusterReplaced' ? '. In a page, deleteDirectory lets it join anew' : '';
-  return new EtcdError(Code.Aborted, `kvorum: this member is refused: ${reason}${advice}`);
+  const text = `kvorum: this member is refused: ${reason}${advice}`;
+  const error = new EtcdError(Code.Aborted, text);
+  return isRemoval(error) ? new EtcdError(Code.Aborted, text, { kind: 'JoinRefused' }) : error;
 }

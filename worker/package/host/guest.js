@@ -8,7 +8,7 @@
 
 import { abortable } from '../client/abortable.js';
 import { CONTACT, OFFLINE } from '../client/copy.js';
-import { isRemovalByFork, isKind } from '../client/error-kinds.js';
+import { isKind, mayHaveNewerChanges } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { partsOfName } from '../client/member-names.js';
 import { withOutcome } from '../client/outcome.js';
@@ -19,6 +19,7 @@ import { Gate } from './gate.js';
 import { GuestDirectory, labelled } from './guest-directory.js';
 import {
   REMOVED,
+  REMOVED_WITH_COPY,
   TIMED_OUT,
   UNINVITED,
   awayError,
@@ -115,6 +116,11 @@ export class Guest {
    * effect although its call has failed.
    */
   #hasAskedToLeave = false;
+  /**
+   * Whether a removal has shown that the copy may have changes that its cluster has lost. The next
+   * one may not show it, because a cluster forgets its past.
+   */
+  #hasNewerChanges = false;
   /** When the member's data may last have changed. */
   #changedAt = -Infinity;
   #holds = 0;
@@ -146,6 +152,7 @@ export class Guest {
    */
   async join(joining) {
     await this.#directory?.recover();
+    this.#hasNewerChanges = (await this.#directory?.hasNewerChanges()) ?? false;
     const copy = this.#hasJoinFunction ? await this.#directory?.copy() : undefined;
     try {
       if (copy) await this.#run(copy, joining);
@@ -281,7 +288,10 @@ export class Guest {
    * @param {any} removal
    */
   async #deleteCopy(removal) {
-    if (isRemovalByFork(removal.message)) return;
+    if (mayHaveNewerChanges(removal.message)) {
+      await this.#recordNewerChanges(true);
+      return;
+    }
     try {
       if (!this.#hasJoinFunction)
         await this.#directory?.presumeUsed((await this.#invitation()).invitation);
@@ -290,14 +300,30 @@ export class Guest {
     }
   }
 
+  /** @param {boolean} hasThem */
+  async #recordNewerChanges(hasThem) {
+    this.#hasNewerChanges = hasThem && Boolean(this.#directory);
+    await this.#directory?.recordNewerChanges(hasThem).catch(() => {});
+  }
+
+  /**
+   * The error for the end of a member, with what earlier removals have shown.
+   *
+   * @template T
+   * @param {T} error
+   */
+  #judged(error) {
+    return isRemoval(error) && this.#hasNewerChanges ? errorOfEnded(REMOVED_WITH_COPY) : error;
+  }
+
   /**
    * Whether the guest may rejoin by itself after this error. Rejoining replaces its copy, which may
-   * have data that a forced new cluster lacks. In that case only the user may decide.
+   * have data that a forced or rolled-back cluster lacks. In that case only the user may decide.
    *
    * @param {any} error
    */
   #mayRejoinAfter(error) {
-    const keepsCopy = this.#directory && isRemovalByFork(error?.message);
+    const keepsCopy = this.#directory && mayHaveNewerChanges(error?.message);
     return (isRemoval(error) && !keepsCopy) || isUninvited(error);
   }
 
@@ -339,7 +365,8 @@ export class Guest {
       await this.#start(name, options, (started) =>
         this.#serve(started, address, joining, mayOpen),
       );
-    } catch (error) {
+    } catch (failure) {
+      const error = this.#judged(failure);
       const isNew = this.#status?.isAdmitted === false;
       this.#enter(this.#phase, undefined);
       if (isRemoval(error)) await this.#deleteCopy(error);
@@ -363,7 +390,7 @@ export class Guest {
     let isInvited = Boolean(address.invitation);
     const fail = (/** @type {EtcdError} */ error) => {
       failure ??= error;
-      if (this.#cluster === cluster) this.#aftermath = this.#handleEnd(error);
+      if (this.#cluster === cluster) this.#aftermath = this.#handleEnd(this.#judged(error));
       wake();
     };
     /**
@@ -378,6 +405,7 @@ export class Guest {
       // ever.
       if (isTurnedAway(status) && !isTurnedAway(this.#status)) cluster.disconnect();
       if (hasConnected && isInvited && this.#cluster === cluster) this.#aftermath = recordCopy();
+      if (hasConnected && this.#hasNewerChanges) this.#recordNewerChanges(false);
       isInvited &&= !hasConnected;
       this.#enter(this.#phase, status);
       if (status.isUninvited && !isInvited && this.#hasJoinFunction)
