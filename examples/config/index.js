@@ -25,7 +25,15 @@ async function read(env) {
     fetch: (/** @type {Parameters<typeof fetch>} */ ...args) => env.KVORUM.fetch(...args),
   });
   const { kvs } = await etcd.namespace('config/').get('', { prefix: true });
-  const entries = kvs.map(({ key, value }) => [key, value]);
+  const entries = kvs.flatMap((kv) => {
+    try {
+      return [[kv.key, kv.value]];
+    } catch (error) {
+      // A key or a value that is not text has no form in JSON. The others are still served.
+      console.error(error);
+      return [];
+    }
+  });
   return JSON.stringify(Object.fromEntries(entries));
 }
 

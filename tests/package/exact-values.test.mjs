@@ -85,7 +85,49 @@ for (const [host, start] of Object.entries(CLIENTS)) {
       break;
     }
     await assert.rejects(etcd.take('k/1'), NOT_TEXT);
+
+    await refusesBinaryKeys(etcd);
+    await refusesHalfPairs(etcd);
   });
+}
+
+async function refusesBinaryKeys(etcd) {
+  const bytes = Uint8Array.of(...Buffer.from('k/1'), 0xff);
+  const notText = { name: 'TypeError', message: /the key k\/1. is not text/, bytes };
+  for (const name of Object.keys(READS).filter((name) => name !== 'prevKv of put')) {
+    for (const options of [{}, { as: json }]) {
+      const filled = await etcd.txn({ then: [{ put: [bytes, '1'] }, { put: ['k/2', '2'] }] });
+      const [binary, text] = await READS[name](etcd, options, filled.revision);
+      assert.deepEqual([`${binary.value}`, text.key], ['1', 'k/2'], name);
+      assert.throws(() => binary.key, notText, name);
+    }
+  }
+  await etcd.txn({ then: [{ put: [bytes, PICTURE] }, { put: ['k/2', '2'] }] });
+  const { kvs: initial } = await etcd.get('k/', ALL);
+  assert.throws(() => initial[0].value, { bytes: PICTURE });
+  const errors = [];
+  const onError = (error) => errors.push(error.bytes);
+  const view = etcd.live('k/', { ...ALL, initial, optimistic: true, onError });
+  const stop = view.subscribe(() => {});
+  await until('the report of the key', () => errors.length > 0);
+  stop();
+  assert.deepEqual(errors, [bytes]);
+}
+
+async function refusesHalfPairs(etcd) {
+  const half = '😀'.slice(0, 1);
+  for (const write of [
+    () => etcd.put('h', half),
+    () => etcd.put('h', half, { ttl: 60 }),
+    () => etcd.put(`h${half}`, '1'),
+    () => etcd.txn({ then: [{ put: ['h', half] }] }),
+    () => etcd.stm((tx) => tx.put('h', half)),
+    () => etcd.present('h', half),
+    () => etcd.increment(`h${half}`),
+  ]) {
+    await assert.rejects(async () => write(), /half of a surrogate pair/, `${write}`);
+  }
+  assert.equal((await etcd.get('h', ALL)).count, 0);
 }
 
 scene('a call that has removed a value of another type has it in its error', async (stage) => {

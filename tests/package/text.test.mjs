@@ -36,8 +36,6 @@ scene('text is unchanged by open()', async (stage) => {
   await run(etcd);
   await etcd.put('file', '\uFEFF{"a":1}');
   assert.deepEqual((await etcd.get('file', { as: kvorum.json })).kvs[0].value, { a: 1 });
-  await etcd.put('half', '\uD83D');
-  assert.equal(await etcd.take('half'), '\uFFFD');
 });
 
 scene('text is unchanged by connect() to etcd', async (stage) =>

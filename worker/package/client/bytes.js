@@ -1,6 +1,7 @@
 // Texts and bytes in etcd's JSON, which has both in base64.
 
 import { BLOB_ADVICE, isBlob } from './blobs.js';
+import { wellFormed } from './well-formed.js';
 
 const encoder = new TextEncoder();
 // By default a decoder drops U+FEFF at the beginning of a text.
@@ -10,7 +11,7 @@ const PIECE_BYTES = 32 * 1024;
 
 /** The bytes of a text, or bytes as they are. */
 export function toBytes(value) {
-  if (typeof value === 'string') return encoder.encode(value);
+  if (typeof value === 'string') return encoder.encode(wellFormed(value));
   if (value instanceof ArrayBuffer) return new Uint8Array(value);
   if (ArrayBuffer.isView(value)) {
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);

@@ -116,7 +116,8 @@ function pair(reader, { asBytes, prefixBytes }) {
   /** @type {KeyValue<any, any>} */
   const kv = { key: '', value: '', createRevision: 0, modRevision: 0, version: 0 };
   for (let field, end = reader.enter(); (field = reader.next(end));) {
-    if (field === 1) kv.key = asBytes ? reader.bytes(prefixBytes) : reader.text(prefixBytes);
+    if (field === 1 && asBytes) kv.key = reader.bytes(prefixBytes);
+    else if (field === 1) withText(kv, reader.view(prefixBytes), 'key');
     else if (field === 2) kv.createRevision = reader.integer();
     else if (field === 3) kv.modRevision = reader.integer();
     else if (field === 4) kv.version = reader.integer();

@@ -1,6 +1,6 @@
 // Reads a range of any size in pages, all at one revision, forwards or backwards.
 
-import { endOfPrefix, toBytes, toText } from './bytes.js';
+import { endOfPrefix, toBytes } from './bytes.js';
 import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { checkRange, shown } from './options.js';
@@ -87,7 +87,7 @@ export class Listing {
     for await (const page of this.#pages()) {
       for (const raw of page) {
         signal?.throwIfAborted();
-        const kv = bytes ? raw : withText({ ...raw, key: toText(raw.key) }, raw.value);
+        const kv = bytes ? raw : withText(withText({ ...raw }, raw.key, 'key'), raw.value);
         yield typed(kv, keysOnly ? undefined : as);
       }
     }

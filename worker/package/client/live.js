@@ -19,6 +19,7 @@ import { Overlay } from './overlay.js';
 import { RequestLife } from './request-life.js';
 import { Retries } from './retries.js';
 import { anySignal, withSignals } from './signals.js';
+import { exactText, lacksText } from './text.js';
 import { REAL_TIME } from './time.js';
 import { exactValue } from './values.js';
 import { IS_WORKER } from './worker-requests.js';
@@ -191,7 +192,9 @@ export class Live {
     if (initial?.length && readBy.get(initial)?.aborted) return;
     if (initial?.length) readBy.set(initial, this.#session.ended);
     this.#value = initial;
-    if (optimistic && initial) this.#entries = initial.map((kv) => ({ key: this.#keyOf(kv), kv }));
+    if (!optimistic || !initial) return;
+    const named = initial.filter((kv) => !lacksText(kv, 'key'));
+    this.#entries = named.map((kv) => ({ key: this.#keyOf(kv), kv }));
   }
 
   get value() {
@@ -586,6 +589,7 @@ export class Live {
     if (bytes) return kv;
     const key = toText(kv.key);
     try {
+      exactText(key, kv.key, 'key');
       return { ...kv, key, value: exactValue(key, kv.value, { as }) };
     } catch (error) {
       queueMicrotask(() => onError(Object.assign(/** @type {Error} */ (error), { key })));
@@ -607,7 +611,7 @@ function fingerprint(kv, as) {
     return `${modRevision} ${version} ${key} ${as ? as.encode(value) : value}`;
   } catch {
     // A type may decode what it cannot encode, as `number` does `Infinity`, and `initial` may have a
-    // value that is not text. Such a pair is always new.
+    // key or value that is not text. Such a pair is always new.
     return Symbol();
   }
 }

@@ -1,6 +1,6 @@
 // From the answers in etcd's JSON to what a caller gets.
 
-import { fromBase64, toText } from './bytes.js';
+import { fromBase64 } from './bytes.js';
 import { withText } from './text.js';
 
 /** A pair as callers see it. JSON leaves out what is 0 or empty. */
@@ -8,7 +8,7 @@ export function pair(kv, { asBytes, prefixBytes }, first) {
   const [key, value] = [fromBase64(kv.key ?? '').slice(prefixBytes), fromBase64(kv.value ?? '')];
   const shown = {
     ...first,
-    key: asBytes ? key : toText(key),
+    key,
     value,
     createRevision: Number(kv.create_revision ?? 0),
     modRevision: Number(kv.mod_revision ?? 0),
@@ -16,7 +16,7 @@ export function pair(kv, { asBytes, prefixBytes }, first) {
   };
   // More than a number of JavaScript can hold.
   if (kv.lease && kv.lease !== '0') shown.lease = kv.lease;
-  return asBytes ? shown : withText(shown, value);
+  return asBytes ? shown : withText(withText(shown, key, 'key'), value);
 }
 
 const revisionOf = (response) => Number(response.header?.revision ?? 0);

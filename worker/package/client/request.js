@@ -6,6 +6,7 @@ import { toBytes } from './bytes.js';
 import { keyOf, prefixed, rangeOf } from './keys.js';
 import { checkOptions } from './options.js';
 import { ttlField } from './ttl.js';
+import { wellFormed } from './well-formed.js';
 
 /** @import { Data, DeleteOptions, GetOptions, PutOptions, Txn, ValueType } from '../index.js' */
 /** @import { Key } from './keys.js' */
@@ -129,7 +130,7 @@ function operation(namespace, op) {
 
 /** @param {Data} data */
 function valueOf(data) {
-  return typeof data === 'string' ? data : toBytes(data).slice();
+  return typeof data === 'string' ? wellFormed(data) : toBytes(data).slice();
 }
 
 /** @param {any} lease a lease, or its ID */

@@ -1,5 +1,7 @@
-// Turns the bytes of a value into text. Every read passes through here, because a value that came
-// back with U+FFFD in place of its bytes would be damaged as soon as the caller writes it again.
+// Turns the bytes of a key or a value into text. Every read passes through here, because text that
+// came back with U+FFFD in place of its bytes would be damaged as soon as the caller writes it again.
+
+import { toText } from './bytes.js';
 
 // By default a decoder drops U+FEFF at the beginning of a text.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -12,16 +14,18 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export const strictText = (bytes) => decoder.decode(bytes);
 
 /**
- * Throws if the value is not text. The error has it in `bytes`, so that nothing is lost.
+ * Throws if the bytes are not text. The error has them in `bytes`, so that nothing is lost.
  *
- * @param {string} key
+ * @param {string} key for the message
  * @param {Uint8Array} bytes
+ * @param {string} field what the bytes are: the `key` itself, or a value of it
  */
-export function exactText(key, bytes) {
+export function exactText(key, bytes, field = 'value') {
   try {
     return strictText(bytes);
   } catch (cause) {
-    const message = `the value of ${key} is not text in UTF-8: pass { bytes: true }`;
+    const subject = field === 'key' ? 'the key' : 'the value of';
+    const message = `${subject} ${key} is not text in UTF-8: pass { bytes: true }`;
     throw Object.assign(new TypeError(message, { cause }), { bytes: new Uint8Array(bytes) });
   }
 }
@@ -42,7 +46,7 @@ export function withText(pair, bytes, field = 'value') {
     // The bytes may be part of a message whose buffer is used again.
     const copy = new Uint8Array(bytes);
     Object.defineProperty(pair, field, {
-      get: () => exactText(pair.key, copy),
+      get: () => exactText(field === 'key' ? toText(copy) : nameOf(pair), copy, field),
       enumerable: true,
       configurable: true,
     });
@@ -51,8 +55,23 @@ export function withText(pair, bytes, field = 'value') {
 }
 
 /**
- * Whether reading the value of a pair throws.
+ * The key of a pair for a message, also if it is not text.
+ *
+ * @param {{ key: any }} pair
+ * @returns {string}
+ */
+export function nameOf(pair) {
+  try {
+    return typeof pair.key === 'string' ? pair.key : toText(pair.key);
+  } catch (error) {
+    return toText(Object(error).bytes);
+  }
+}
+
+/**
+ * Whether reading this field of a pair throws.
  *
  * @param {object} pair
  */
-export const lacksText = (pair) => Boolean(Object.getOwnPropertyDescriptor(pair, 'value')?.get);
+export const lacksText = (pair, field = 'value') =>
+  Boolean(Object.getOwnPropertyDescriptor(pair, field)?.get);

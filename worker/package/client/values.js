@@ -3,7 +3,7 @@
 import { BLOB_ADVICE, isBlob } from './blobs.js';
 import { toBytes, toText } from './bytes.js';
 import { tagOf } from './option-types.js';
-import { exactText, lacksText, strictText } from './text.js';
+import { exactText, lacksText, nameOf, strictText } from './text.js';
 
 /** @import { Data, KeyValue, Watch } from '../index.js' */
 
@@ -78,7 +78,8 @@ export function typed(kv, as) {
 }
 
 /** @param {Pick<Pair, 'key' | 'value'>} kv @param {ValueType} as */
-function decoded({ key, value }, as) {
+function decoded(kv, as) {
+  const { value } = kv;
   try {
     return as.decode(value);
   } catch (cause) {
@@ -86,7 +87,7 @@ function decoded({ key, value }, as) {
     const isOwnType = as !== json && as !== number;
     const hint =
       isOwnType && typeof value !== 'string' ? '; with bytes: true, decode gets bytes' : '';
-    const message = `the value of ${toText(toBytes(key))} is of another type: ${reason}${hint}`;
+    const message = `the value of ${nameOf(kv)} is of another type: ${reason}${hint}`;
     throw Object.assign(new TypeError(message, { cause }), { bytes: toBytes(value) });
   }
 }
@@ -101,7 +102,7 @@ function decoded({ key, value }, as) {
 export function exactValue(key, bytes, { bytes: asBytes, as }) {
   const name = typeof key === 'string' ? key : toText(toBytes(key));
   const value = asBytes ? bytes : exactText(name, bytes);
-  return as ? decoded({ key, value }, as) : value;
+  return as ? decoded({ key: name, value }, as) : value;
 }
 
 /**

@@ -1,7 +1,7 @@
 // Fast protobuf encoding and decoding, without an object for each field. It trusts its input. For
 // untrusted messages, which need no such speed, use protobuf.js.
 
-import { toBytes, toText } from './bytes.js';
+import { toBytes } from './bytes.js';
 
 /** @import { Key } from './keys.js' */
 
@@ -217,15 +217,9 @@ export class Reader {
   }
 
   /** Reads bytes that still belong to the message. */
-  view() {
-    const start = this.#pass();
-    return this.#message.subarray(start, this.#offset);
-  }
-
-  /** Reads a key as text. What is no UTF-8 becomes U+FFFD. */
-  text(skipped = 0) {
+  view(skipped = 0) {
     const start = this.#pass() + skipped;
-    return toText(this.#message.subarray(start, this.#offset));
+    return this.#message.subarray(start, this.#offset);
   }
 
   skip() {
