@@ -49,8 +49,6 @@ test('a wrong option is an error that names what was probably meant', async (t) 
     [() => kvorum.open({ dataDir: 'data' }), /is dir$/],
     [() => kvorum.open({ dir: null }), /dir is the path/],
     [() => kvorum.open({ offline: true }), /offline needs both/],
-    [() => kvorum.connect('http://a/?store=b'), /has a query or a fragment/],
-    [() => kvorum.open({ listen: 'http://127.0.0.1:0/b' }), /listens at the root/],
     [() => kvorum.connect('http://a', { user: 'a', password: 1234 }), /and not a number$/],
     [() => etcd.list('a', { prefix: true, rangeEnd: 'b' }), /only one of/],
     [() => etcd.watch('k', { startRevision: 2 }).close(), /is revision$/],

@@ -24,5 +24,6 @@ export async function createInvitation(call, seconds, terms) {
  */
 export function invitationLink(address, key) {
   const bytes = [...atob(key)].map((char) => char.charCodeAt(0).toString(16).padStart(2, '0'));
-  return new URL(`#join=${bytes.join('')}`, address).href;
+  // Without the last slash, the web UI below a path would look for its files at the root.
+  return new URL(`#join=${bytes.join('')}`, `${address}`.replace(/\/*$/, '/')).href;
 }

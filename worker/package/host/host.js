@@ -68,7 +68,8 @@ export function invited(link) {
   // With that of the cluster behind it, if it is private.
   if (!/^([0-9a-f]{32}){1,2}$/.test(invitation)) throw new Error('this invitation is not whole');
   // A page may come from elsewhere than its hub.
-  const relay = new URL('relay', said.get('hub') ? `${said.get('hub')}/` : url);
+  const relay = new URL(said.get('hub') || url);
+  relay.pathname = relay.pathname.replace(/(\/relay|\/[^/]*\.html)?\/*$/, '/relay');
   relay.protocol = relay.protocol.replace('http', 'ws');
   relay.search = 'keepalive';
   relay.hash = '';
