@@ -383,6 +383,10 @@ export class Host {
     return member ? { bytes: member.storeBytes(), compactRevision: member.compactRevision() } : undefined;
   }
 
+  get revision() {
+    return this.#isModuleBroken ? undefined : this.#member?.revision();
+  }
+
   get leaseCount() {
     return this.#isModuleBroken ? 0 : this.#member?.leaseCount(this.#now()) ?? 0;
   }
