@@ -20,7 +20,7 @@ const SVELTE = `
   <script>
     import { live } from 'kvorum/svelte';
     const { etcd, initial } = $props();
-    const users = live(etcd, 'users/', { prefix: true, initial });
+    const users = $derived(live(etcd, 'users/', { prefix: true, initial }));
   </script>
   <ul>{#each $users as { key, value } (key)}<li>{value}</li>{/each}</ul>
 `;
@@ -275,13 +275,29 @@ const SWITCHES = {
       },
     }).mount('#app');
     globalThis.show = (next) => (name.value = next);`,
+  svelte: `
+    import { mount } from 'svelte';
+    import App from './app.js';
+    globalThis.show = mount(App, { target: document.getElementById('app'), props: { clientOf, initial, note } }).show;`,
 };
+
+const SVELTE_SWITCH = `
+  <script>
+    import { live } from 'kvorum/svelte';
+    const { clientOf, initial, note } = $props();
+    let name = $state('a');
+    export const show = (next) => (name = next);
+    const kvs = $derived(live(clientOf(name), 'k/' + name[0], { initial }));
+  </script>
+  {note(name, $kvs)}
+`;
 
 for (const [name, script] of Object.entries(SWITCHES)) {
   scene(
     `${name} shows nothing of the last key or client while it reads the next`,
     async (stage) => {
       const project = await projectWith(stage, FRAMEWORKS[name].packages);
+      await project.write('app.js', compile(SVELTE_SWITCH, { generate: 'client' }).js.code);
       const tab = await openPage(
         stage,
         project,

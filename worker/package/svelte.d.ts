@@ -15,7 +15,8 @@ export interface Store<T> {
 
 /**
  * The current pairs as a store, as in `etcd.live(key, options)`, and `undefined` before they are
- * read. On a server and before the first read they are `initial`.
+ * read. On a server and before the first read they are `initial`. Use `$derived` to follow a change of
+ * the client or the key.
  */
 export function live<V>(
   etcd: Client | null | undefined, key: Data,

@@ -1,17 +1,42 @@
 // A Svelte store with the current key-value pairs of a key or range: see live.js.
 
+import { keyOf } from './client/keys.js';
 import { NO_KEYS } from './client/live.js';
+import { checkOptions } from './client/options.js';
 
 /** @import { Client, Data, LiveOptions } from './index.js' */
 
 /**
+ * For each list `initial`, the client and the key with which it was first given.
+ *
+ * @type {WeakMap<object, { etcd: Client, key: string }>}
+ */
+const owners = new WeakMap();
+
+/**
+ * Returns `initial`, unless it was given for another client or key, whose pairs it has.
+ *
  * @param {Client | null | undefined} etcd
  * @param {Data} key
- * @param {LiveOptions<any, any>} [options]
+ * @param {readonly any[] | undefined} initial
  */
-export function live(etcd, key, options = {}) {
-  const keys = etcd?.live(key, options);
-  const current = () => (keys ? (keys.value ?? (options.initial && NO_KEYS)) : options.initial);
+function ownInitial(etcd, key, initial) {
+  if (!initial?.length) return initial;
+  if (etcd && !owners.has(initial)) owners.set(initial, { etcd, key: keyOf(key) });
+  const owner = owners.get(initial);
+  return !owner || (owner.etcd === etcd && owner.key === keyOf(key)) ? initial : NO_KEYS;
+}
+
+/**
+ * @param {Client | null | undefined} etcd
+ * @param {Data} key
+ * @param {LiveOptions<any, any>} [given]
+ */
+export function live(etcd, key, given = {}) {
+  const options = checkOptions('live', given);
+  const initial = ownInitial(etcd, key, options.initial);
+  const keys = etcd?.live(key, { ...options, initial });
+  const current = () => (keys ? (keys.value ?? (initial && NO_KEYS)) : initial);
   return {
     /** @param {(kvs: any) => void} run */
     subscribe(run) {
