@@ -10,7 +10,7 @@ let crashes = [];
 
 // Node reports no crash of a file in which a test has failed, so the runner needs this line.
 if (process.argv[1]?.endsWith('.test.mjs'))
-  process.on('exit', () => console.log('the file has run to its end'));
+  process.once('beforeExit', () => console.log('the file has run to its end'));
 
 /** Tells the runner of a failure after which no test of this file may be repeated. */
 export function reportCrash(text) {
@@ -62,8 +62,15 @@ export function watchProcess(name, child) {
       }
     });
   }
+  // `child.killed` is also true after a signal that only pauses the process.
+  let wasTold = false;
+  const kill = child.kill?.bind(child);
+  child.kill = (signal) => {
+    wasTold ||= !['SIGSTOP', 'SIGCONT'].includes(signal);
+    return kill(signal);
+  };
   child.on('exit', (code, signal) => {
-    const wasAsked = child.killed && [null, 'SIGKILL', 'SIGTERM', 'SIGINT'].includes(signal);
+    const wasAsked = wasTold && [null, 'SIGKILL', 'SIGTERM', 'SIGINT'].includes(signal);
     if (!wasAsked) note(() => `${name} has ended unasked, with ${signal ?? code}`);
   });
   return child;

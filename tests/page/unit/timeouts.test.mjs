@@ -41,6 +41,20 @@ test('a process that has ended unasked is no timeout', async () => {
   assertPlain(await failure(), /it has ended unasked, with 3/);
 });
 
+test('a pause does not ask for the end of a process', async () => {
+  const child = start('process.exit(3)');
+  child.kill('SIGCONT');
+  await once(child, 'close');
+  assertPlain(await failure(), /it has ended unasked, with 3/);
+});
+
+test('a wait that meets a bug is no timeout', async () => {
+  const after = (error) => until('it', () => Promise.reject(error), 0).catch(({ name }) => name);
+  assert.equal(await after(new TypeError('a is undefined')), 'Error');
+  assert.equal(await after(new WebAssembly.RuntimeError('unreachable')), 'RuntimeError');
+  assert.equal(await after(new TypeError('fetch failed', { cause: new Error() })), 'TimeoutError');
+});
+
 test('a panic is quoted, however its text is split', async () => {
   const child = Object.assign(new EventEmitter(), { stderr: new EventEmitter() });
   watchProcess('it', child);

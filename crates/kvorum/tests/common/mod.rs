@@ -239,7 +239,7 @@ pub(crate) async fn closed(socket: &mut Socket) -> (u16, String) {
 
 /// Kills a process of a test. If the test is failing and the process has ended by itself, prints
 /// that, so that `cargo xtask test` does not take the failure for a timeout.
-fn end(process: &str, child: &mut Child) {
+pub(crate) fn end(process: &str, child: &mut Child) {
     if let Ok(Some(status)) = child.try_wait()
         && std::thread::panicking()
     {

@@ -317,6 +317,9 @@ impl Server {
     /// Kills the process with SIGKILL, so that it cannot clean up.
     pub(crate) fn kill(&mut self) {
         let mut child = self.child.take().expect("the server is running");
+        if let Some(status) = child.try_wait().expect("poll the process") {
+            eprintln!("CRASHED: the member {} has ended before its kill ({status})", self.name);
+        }
         child.kill().expect("kill the process");
         child.wait().expect("wait for the process");
     }

@@ -51,7 +51,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        let _ = (self.child.kill(), self.child.wait());
+        crate::common::end("kvorum ctl", &mut self.child);
     }
 }
 

@@ -141,8 +141,7 @@ pub(crate) struct Proxy(Child);
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        crate::common::end("the proxy", &mut self.0);
     }
 }
 

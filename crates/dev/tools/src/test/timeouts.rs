@@ -6,7 +6,8 @@
 //! Node   an error with the name TimeoutError, or the runner's own timeout
 //! ```
 //!
-//! A request that ends with etcd's timeout counts too, unless an assertion has compared it.
+//! A request that ends with etcd's timeout counts too, unless an assertion has compared it. In
+//! doubt there is no second run: any other panic, or an exception that Node prints, forbids it.
 
 use super::quote::failed;
 
@@ -18,6 +19,13 @@ const PANIC: &str = "panicked at ";
 
 /// What the helpers print if a process or a page has ended unasked, or has broken a limit.
 const CRASHED: &str = "CRASHED: ";
+
+/// How the output of a file of Node shows an exception, and the crash of a member in its process.
+/// Node only prints an exception that no running test has thrown.
+const FAULTS: [&str; 2] = ["Error: ", "the member crashed: "];
+
+/// What Node says of a test that can never end. It gives that the kind of a mere consequence.
+const NEVER_SETTLES: &str = "Promise resolution is still pending";
 
 /// What a file of Node prints last. Node reports no crash of a file in which a test has failed.
 const ENDED: &str = "# the file has run to its end";
@@ -44,7 +52,10 @@ pub(super) fn only_in_cargo(log: &str) -> bool {
         !messages.is_empty() && messages.iter().all(|it| it.is_some_and(|it| is_timeout(it)))
     };
     let failed = failed(log);
+    // A process that shares the tests' stderr panics outside of their blocks.
+    let own_panics = failed.iter().flat_map(|test| &test.lines).filter(|it| it.contains(PANIC));
     !log.contains(CRASHED)
+        && log.matches(PANIC).count() == own_panics.count()
         && !failed.is_empty()
         && failed.iter().all(|test| has_timed_out(&test.lines))
 }
@@ -67,8 +78,17 @@ pub(super) fn only_in_node(log: &str) -> bool {
     };
     let mut causes = node_failures(log);
     causes.retain(|fields| !has_any(fields, &NODE_CONSEQUENCES));
-    let has_crashed = log.contains(PANIC) || log.contains(CRASHED) || !log.contains(ENDED);
+    let has_crashed = [PANIC, CRASHED, NEVER_SETTLES].iter().any(|sign| log.contains(sign))
+        || log.lines().any(prints_fault)
+        || !log.contains(ENDED);
     !has_crashed && !causes.is_empty() && causes.iter().all(|it| has_timed_out(it))
+}
+
+/// Whether this line of Node's report is output that tells of a fault.
+fn prints_fault(line: &str) -> bool {
+    let output = line.trim_start().strip_prefix("# ").filter(|it| !it.starts_with("Subtest: "));
+    let output = output.unwrap_or_default().replace("TimeoutError: ", "");
+    FAULTS.iter().any(|sign| output.contains(sign))
 }
 
 /// The fields of each failed test and subtest. Their values' further lines keep some indentation,
@@ -118,6 +138,7 @@ mod tests {
         ] {
             assert!(!only_in_cargo(&cargo_log(&[&late, &other])), "{other}");
         }
+        assert!(!only_in_cargo(&format!("{wrong}\n{}", cargo_log(&[&late]))), "a child's panic");
         assert!(!only_in_cargo("error: test failed (signal: 11, SIGSEGV)"));
     }
 
@@ -132,6 +153,7 @@ mod tests {
         let subtest = |log: &str| String::from_iter(log.lines().map(|it| format!("    {it}\n")));
         for log in [
             late.clone(),
+            format!("# Subtest: Error: a title\n# TimeoutError: the page's text\n{late}"),
             subtest(&late) + &parent,
             node_failure("failureType: 'testTimeoutFailure'"),
             node_failure("error: 'etcdserver: request timed out'"),
@@ -147,6 +169,11 @@ mod tests {
             node_failure("exitCode: 1\nerror: 'test failed'"),
             format!("# {}", panic("unreachable")),
             "# CRASHED: a page has crashed".into(),
+            "# kvorum: m1 has stopped by itself: the member crashed: unreachable".into(),
+            "# Error: Test \"a\" generated asynchronous activity after the test ended.".into(),
+            node_failure(
+                "failureType: 'cancelledByParent'\nerror: 'Promise resolution is still pending'",
+            ),
         ] {
             assert!(!only_in_node(&format!("{late}{other}")), "{other}");
         }

@@ -250,8 +250,7 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        crate::common::end("the member", &mut self.child);
     }
 }
 
