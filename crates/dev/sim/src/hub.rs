@@ -45,6 +45,8 @@ pub(crate) struct Hub {
     /// The frames that have passed the hub; `None` disables recording.
     pub(crate) wiretap: Option<Wiretap>,
     pub(crate) tampering: Tampering,
+    /// If set, the relay is the voters' own, and members with an invitation get this policy.
+    pub(crate) guest_policy: Option<AccessPolicy>,
     last_conn: u64,
     /// The number of calls of `send_forbidden_frame`. Each opens a connection, whose id counts down
     /// from the maximum, so that the ids of other connections are unaffected.
@@ -185,6 +187,11 @@ impl Cluster {
         }
         let Some(machine) = self.machines.get_mut(name) else { return };
         let may_connect = machine.may_connect && machine.uses_hub;
+        let (policy, kind) = match (self.hub.guest_policy, machine.membership.invitation) {
+            (Some(policy), Some(_)) => (policy, LinkKind::Relay),
+            (Some(_), None) => (AccessPolicy::All, LinkKind::OwnRelay),
+            (None, _) => (AccessPolicy::All, LinkKind::Relay),
+        };
         let Some(running) = machine.process(process_id).filter(|r| may_connect && r.conn.is_none())
         else {
             return;
@@ -195,8 +202,8 @@ impl Cluster {
         }
         let conn = self.hub.connect(End::Member(name.into()));
         running.conn = Some(conn);
-        self.hub_input(relay::Input::Opened { conn, policy: AccessPolicy::All });
-        self.input(name, Input::LinkUp { link: conn as u32, kind: LinkKind::Relay });
+        self.hub_input(relay::Input::Opened { conn, policy });
+        self.input(name, Input::LinkUp { link: conn as u32, kind });
     }
 
     pub(crate) fn link_down(&mut self, name: &str, conn: u64, retry: bool) {

@@ -34,6 +34,7 @@ pub mod net;
 mod old_data;
 pub mod operator;
 pub mod random;
+pub mod removal;
 mod request;
 pub mod script;
 pub mod slow_lines;

@@ -35,6 +35,11 @@ pub(crate) struct Options {
     /// Simulate guests that write on bad lines.
     #[arg(long, conflicts_with_all = ["operator", "impostors", "slow_lines", "upkeep", "class"])]
     guest_writes: bool,
+    /// Simulate a guest that returns after its removal.
+    #[arg(long, conflicts_with_all = [
+        "operator", "impostors", "slow_lines", "upkeep", "class", "guest_writes",
+    ])]
+    removal: bool,
     /// Inject known bugs (mutants), and check that the simulator detects each. With a word, inject
     /// only those whose name contains it.
     #[arg(long, value_name = "WORD", num_args = 0..=1, default_missing_value = "")]
@@ -78,6 +83,9 @@ pub(crate) fn vopr(options: &Options) -> Result<ExitCode> {
     }
     if options.guest_writes {
         args.insert(0, "guest-writes".into());
+    }
+    if options.removal {
+        args.insert(0, "removal".into());
     }
     let mut vopr = run::command(compile::program("vopr")?);
     let status = vopr.args(args).status().context("cannot start the simulator")?;

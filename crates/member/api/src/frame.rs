@@ -14,6 +14,8 @@
 //!         ◄─Challenge──
 //!         ──Proof─────►                                      the member has its key
 //!         ──Roster────►                                      who may serve consoles
+//!         ◄─Inquiry────
+//!         ──Verdict───►                                      tells a removed member
 //!         ──Peer──────────────────────────► member           routed by `Route`, body not read
 //!         ──Report────►       ───Report───► console
 //!         ◄─Client─────       ◄──Client──── console          routed by session, body not read
@@ -33,7 +35,7 @@ use crate::borrowed::{Field, Value, borrowed_one_of, message_fields, pair_field}
 use crate::identity::{Boot, ClusterId, Incarnation, RaftId};
 use crate::limits;
 use crate::member_keys::{PublicKey, Roster};
-pub use crate::peer::{Answer, Fingerprint, Hello, PeerBody};
+pub use crate::peer::{Answer, Fingerprint, Hello, Past, PeerBody};
 use crate::report::MemberReport;
 use crate::through::message_through;
 
@@ -143,6 +145,23 @@ borrowed_one_of! {
                 /// A [`PeerBody`], encrypted.
                 body: &'a [u8] = 2,
             } = 13,
+            /// A relay asks a member whether one that it turns away was removed.
+            Inquiry {
+                /// The relay's number for the connection that it turns away.
+                conn: u64 = 1,
+                /// The member that has registered on that connection.
+                member: MemberIdentity = 2,
+                /// The key with which it has registered.
+                key: PublicKey = 3,
+            } = 18,
+            /// The answer to `Inquiry`.
+            Verdict {
+                /// The number in the inquiry.
+                conn: u64 = 1,
+                /// The frame that tells the member of its removal, and that only the owner of its
+                /// key can read; empty if it is not known to be removed.
+                notice: &'a [u8] = 2,
+            } = 19,
         }
     }
 }

@@ -96,6 +96,8 @@ borrowed_one_of! {
                 origin: Option<HistoryOrigin> = 6,
                 /// The raft id that the receiver has given.
                 member: Option<u64> = 7,
+                /// With `removed`: the sender's past.
+                past: Option<Past> = 8,
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
             Forward {
@@ -296,10 +298,28 @@ borrowed_one_of! {
 }
 
 message_fields!(FRAME_CONTROL_BYTES: Formation, Hello, Proposal, Vote, HistoryOrigin, Fingerprint);
-message_fields!(FRAME_CONTROL_BYTES: Roster);
+message_fields!(FRAME_CONTROL_BYTES: Roster, Past);
 message_fields!(FRAME_HEADER_BYTES: PublicKey);
 // An error has no lists, and its text may quote a request.
 message_fields!(FRAME_BYTES: Error);
+
+/// The boots and terms that a member has gone through. A removed member compares them with those
+/// that it has seen, to learn whether the cluster was rolled back.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Past {
+    /// The nonces of the sender's latest boots. The last is that of its current one.
+    #[prost(fixed64, repeated, tag = "1")]
+    pub nonces: Vec<u64>,
+    /// The latest terms of the sender's log, newest first.
+    #[prost(uint64, repeated, tag = "2")]
+    pub terms: Vec<u64>,
+    /// For each of `terms`, the first index that is known to have it.
+    #[prost(uint64, repeated, tag = "3")]
+    pub term_starts: Vec<u64>,
+    /// The last entry that the sender has applied, which is the removal or a later one.
+    #[prost(uint64, tag = "4")]
+    pub applied: u64,
+}
 
 /// What is equal on all members that have applied the same entries.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]

@@ -67,7 +67,10 @@ pub(crate) fn rejection(theirs: Option<ClusterId>, ours: Option<ClusterId>) -> R
         return Refusal::new(CloseCode::Uninvited, reason);
     };
     let reason = match ours == Some(theirs) {
-        true => "the member has been permanently removed from the cluster",
+        true => {
+            "the cluster does not know this member: it was rolled back to an older state, or has \
+             forgotten its removal. To join as a new member, delete this member's directory"
+        }
         false => "another cluster has this address now; to join it, delete this member's directory",
     };
     Refusal::new(CloseCode::Foreign, reason)

@@ -40,7 +40,8 @@ pub enum AccessPolicy {
     /// own cluster, so clients can neither bind nor release it.
     OfServer,
     /// Only consoles, which cannot release the cluster's name. A server's relay uses this while its
-    /// cluster has no members behind relays and no invitations.
+    /// cluster has no members behind relays and no invitations. A removed member learns only of its
+    /// removal.
     Consoles,
     /// Like [`OfServer`](Self::OfServer), but a member gets in only when the host has seen its
     /// [ticket](crate::Relay::ticket), and reports [`Input::Admitted`].
@@ -104,7 +105,8 @@ pub enum Input {
     /// Disconnect unresponsive members. The host passes this periodically, at an interval long
     /// enough for a member to answer its peers. A member that was sent a frame before the previous
     /// check, and has sent none since, is frozen or asleep although its connection is open. The
-    /// relay returns a [`Close`](Output::Close) for it.
+    /// relay returns a [`Close`](Output::Close) for it, and for each connection that it has turned
+    /// away, and that still waits for a member's verdict.
     CheckLiveness,
     /// End the sessions of members that are cut off from a leader that other members have, so that
     /// their consoles open new ones there. The host passes this periodically, at an interval long

@@ -12,6 +12,7 @@
 //!  room.rs      forwards frames between members, and their status reports to consoles
 //!  binding.rs   binds a room's name to one cluster, and admits members
 //!  gate.rs      keeps strangers out of a room, if the host asks for that
+//!  inquiry.rs   lets a member that is turned away learn of its removal
 //!  session.rs   forwards the requests of consoles to members, and the answers back
 //!  choice.rs    chooses the member that serves a console
 //! ```
@@ -29,6 +30,7 @@
 mod binding;
 mod choice;
 mod gate;
+mod inquiry;
 mod io;
 mod member_keys;
 mod outputs;

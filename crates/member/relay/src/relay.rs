@@ -4,14 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::Bytes;
-use api::frame::{ClientKind, CloseCode, Frame, Register};
+use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, Register};
 use api::identity::ClusterId;
 use api::limits;
-use api::member_keys::{KeyPair, Roster};
+use api::member_keys::{KeyPair, PublicKey, Roster};
 use api::noise::Entropy;
 
 use crate::BINDINGS;
 use crate::gate::{Applicant, rejection};
+use crate::inquiry::{Inquiry, unanswered};
 use crate::io::{AccessPolicy, Config, Input, Output};
 use crate::member_keys::NamedKey;
 use crate::outputs::{Outputs, Refusal};
@@ -48,6 +49,8 @@ enum ConnState {
     Unregistered(AccessPolicy),
     /// A member waits at the gate.
     Applying(Box<Applicant>),
+    /// A member is turned away, and waits to hear whether it was removed.
+    TurnedAway(Box<Inquiry>),
     /// A client has registered for the room of this name.
     Registered(String),
 }
@@ -132,18 +135,57 @@ impl Relay {
     }
 
     fn reject(&mut self, conn: u64) {
-        let (name, identity) = match self.conns.get(&conn) {
+        let (name, identity, key) = match self.conns.get(&conn) {
             Some(ConnState::Applying(applicant)) => match &applicant.register {
-                Register { cluster, who: ClientKind::Member(it), .. } => (cluster, Some(it)),
-                Register { cluster, .. } => (cluster, None),
+                Register { cluster, who: ClientKind::Member(it), key, .. } => {
+                    (cluster, Some(it), *key)
+                }
+                Register { cluster, .. } => (cluster, None, None),
             },
             Some(ConnState::Registered(name)) => {
-                (name, self.rooms.get(name).and_then(|room| room.identity_of(conn)))
+                let room = self.rooms.get(name);
+                let key = room.and_then(|room| room.keys.get(&conn)).map(|named| named.key);
+                (name, room.and_then(|room| room.identity_of(conn)), key)
             }
+            Some(ConnState::TurnedAway(_)) => return self.refuse(conn, unanswered()),
             _ => return,
         };
-        let theirs = identity.and_then(|identity| identity.formed).map(|(cluster, _)| cluster);
-        self.refuse(conn, rejection(theirs, self.bound(name)));
+        let (name, identity) = (name.clone(), identity.cloned());
+        let theirs = identity.as_ref().and_then(|it| it.formed).map(|(cluster, _)| cluster);
+        let refusal = rejection(theirs, self.bound(&name));
+        if let Err(refusal) = self.turn_away(conn, &name, identity.zip(key), refusal) {
+            self.refuse(conn, refusal);
+        }
+    }
+
+    /// Keeps a member out of its room. One of the room's own cluster first gets a verdict.
+    fn turn_away(
+        &mut self,
+        conn: u64,
+        name: &str,
+        member: Option<(MemberIdentity, PublicKey)>,
+        refusal: Refusal,
+    ) -> Result<(), Refusal> {
+        let is_ours = |(cluster, _)| self.bound(name) == Some(cluster);
+        let Some((member, key)) = member.filter(|(it, _)| it.formed.is_some_and(is_ours)) else {
+            return Err(refusal);
+        };
+        check_name("member", &member.name, limits::MEMBER_NAME_CHARS)?;
+        self.remove_conn(conn);
+        let room = self.rooms.get(name);
+        let inquiry = Inquiry::begin(room, (conn, member, key), refusal, &mut self.out)?;
+        self.conns.insert(conn, ConnState::TurnedAway(Box::new(inquiry)));
+        Ok(())
+    }
+
+    /// Ends a connection that was turned away, if the verdict is from the member that was asked.
+    fn end_inquiry(&mut self, from: u64, conn: u64, notice: &[u8]) {
+        if matches!(self.conns.get(&conn), Some(ConnState::TurnedAway(it)) if it.asked == from)
+            && let Some(ConnState::TurnedAway(inquiry)) = self.conns.remove(&conn)
+        {
+            let refusal = inquiry.end(conn, notice, &mut self.out);
+            self.refuse(conn, refusal);
+        }
     }
 
     fn refuse(&mut self, conn: u64, refusal: Refusal) {
@@ -178,6 +220,11 @@ impl Relay {
             }
             (Ok(_), ConnState::Unregistered(_)) => {
                 Err(Refusal::malformed("the first frame must be Register"))
+            }
+            (Ok(_), ConnState::TurnedAway(_)) => Ok(()),
+            (Ok(Frame::Verdict { conn: about, notice }), ConnState::Registered(_)) => {
+                self.end_inquiry(conn, about, notice);
+                Ok(())
             }
             (Ok(frame), ConnState::Registered(name)) => match self.rooms.get_mut(name) {
                 Some(room) => room.frame(conn, frame, bytes, &mut self.out),
@@ -224,7 +271,8 @@ impl Relay {
         check_build(&self.build, &build)?;
         check_name("cluster", &cluster, limits::NAME_CHARS)?;
         if let (AccessPolicy::Consoles, ClientKind::Member(identity)) = (policy, &who) {
-            return Err(not_invited(&identity.name));
+            let member = key.map(|key| (identity.clone(), key));
+            return self.turn_away(conn, &cluster, member, not_invited(&identity.name));
         }
         if !self.rooms.contains_key(&cluster) {
             let bound = self.bound(&cluster);
@@ -288,6 +336,10 @@ impl Relay {
             let reason = "the member does not answer its peers".to_owned();
             self.out.close(conn, CloseCode::Slow, reason);
             self.remove_conn(conn);
+        }
+        let waiting = self.conns.iter().filter(|(_, it)| matches!(it, ConnState::TurnedAway(_)));
+        for conn in waiting.map(|(conn, _)| *conn).collect::<Vec<_>>() {
+            self.refuse(conn, unanswered());
         }
     }
 

@@ -10,6 +10,7 @@
 //!  vopr slow-lines …              likewise, with a slow line: see `sim::slow_lines`
 //!  vopr upkeep …                  likewise, with a store that fills up: see `sim::upkeep`
 //!  vopr class …                   likewise, with guests that rest: see `sim::class`
+//!  vopr removal …                 likewise, with a guest that was removed: see `sim::removal`
 //!  vopr guest-writes …            likewise, with guests on bad lines: see `sim::guest_writes`
 //!  vopr mutants [WORD]            checks that each mutant with WORD in its name is detected
 //!  vopr notice NAME within N      in a build with the mutant NAME: checks that N runs detect it
@@ -65,6 +66,9 @@ const CLASS_MUTANT: &str = "class:";
 /// The beginning of the names of the mutants that only the writes of guests bring to light.
 const GUEST_WRITES_MUTANT: &str = "guest-writes:";
 
+/// The beginning of the names of the mutants that only a removed guest brings to light.
+const REMOVAL_MUTANT: &str = "removal:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
@@ -76,6 +80,7 @@ enum Simulator {
     Upkeep,
     Class,
     GuestWrites,
+    Removal,
 }
 
 impl Simulator {
@@ -87,6 +92,7 @@ impl Simulator {
             Self::Upkeep => sim::upkeep::simulate(seed, show),
             Self::Class => sim::class::simulate(seed, show),
             Self::GuestWrites => sim::guest_writes::simulate(seed, show),
+            Self::Removal => sim::removal::simulate(seed, show),
             Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
@@ -103,6 +109,7 @@ fn main() -> ExitCode {
         ["upkeep", rest @ ..] => (Simulator::Upkeep, rest),
         ["class", rest @ ..] => (Simulator::Class, rest),
         ["guest-writes", rest @ ..] => (Simulator::GuestWrites, rest),
+        ["removal", rest @ ..] => (Simulator::Removal, rest),
         all => (Simulator::Faults(None), all),
     };
     let (arg_strs, first) = match arg_strs {
@@ -132,6 +139,7 @@ fn main() -> ExitCode {
                 name if name.starts_with(UPKEEP_MUTANT) => Simulator::Upkeep,
                 name if name.starts_with(CLASS_MUTANT) => Simulator::Class,
                 name if name.starts_with(GUEST_WRITES_MUTANT) => Simulator::GuestWrites,
+                name if name.starts_with(REMOVAL_MUTANT) => Simulator::Removal,
                 _ => simulator,
             };
             let by = by.last().copied();
@@ -143,7 +151,8 @@ fn main() -> ExitCode {
     }
     .unwrap_or_else(|| {
         eprintln!(
-            "vopr [operator|impostors|slow-lines|upkeep|class|guest-writes] one SEED [of NAME] | \
+            "vopr [operator|impostors|slow-lines|upkeep|class|guest-writes|removal] \
+             one SEED [of NAME] | \
              minutes N from SEED | runs N from SEED | mutants [WORD] | notice NAME within N [by \
              WORDS] [first SEED]"
         );
@@ -163,6 +172,7 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         Simulator::SlowLines => (simulator.simulate(seed, &KINDS), " --slow-lines"),
         Simulator::Upkeep => (simulator.simulate(seed, &[Kind::Job, Kind::Role]), " --upkeep"),
         Simulator::Class => (simulator.simulate(seed, &KINDS), " --class"),
+        Simulator::Removal => (simulator.simulate(seed, &[Kind::Role]), " --removal"),
         Simulator::GuestWrites => {
             (simulator.simulate(seed, &[Kind::Forward, Kind::Reply, Kind::Role]), " --guest-writes")
         }

@@ -108,6 +108,8 @@ fn frames_keep_their_encoding() {
         ("Rebind", Frame::Rebind { hosted }),
         ("Rebound", Frame::Rebound { reason: reason.clone() }),
         ("Refused", Frame::Refused { code: CloseCode::Foreign, reason }),
+        ("Inquiry", Frame::Inquiry { conn: 1, member: <_>::default(), key: PublicKey([1; 32]) }),
+        ("Verdict", Frame::Verdict { conn: 1, notice: body }),
     ];
     // The first byte is the version of the frame format.
     check("frames", samples.map(|(name, frame)| (name, frame.encode())), 1);
@@ -156,10 +158,13 @@ fn messages_between_members_keep_their_encoding() {
     let ballot = Ballot { round: 1, proposer: "a".into() };
     let proposal = Proposal { ballot: ballot.clone(), list: Some(formation.clone()) };
     let vote = Vote { promised: ballot, accepted: Some(proposal.clone()) };
-    let refused = |by, origin| {
+    let refused = |by, origin, past| {
         let (incarnation, reason) = (Incarnation(3), "why".into());
-        PeerBody::Refused { incarnation, boot, reason, removed: true, by, origin, member: None }
+        let (removed, member) = (true, None);
+        PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member, past }
     };
+    let past =
+        api::frame::Past { nonces: vec![1], terms: vec![2], term_starts: vec![3], applied: 4 };
     let admitted = |formation, origin, roster, receipt| PeerBody::Admitted {
         member: 1,
         formation,
@@ -179,7 +184,7 @@ fn messages_between_members_keep_their_encoding() {
         ("Proposal", PeerBody::Proposal(proposal)),
         ("Vote", PeerBody::Vote(vote)),
         ("Admitted", admitted(formation, None, None, None)),
-        ("Refused", refused(None, None)),
+        ("Refused", refused(None, None, None)),
         ("Hello, with an origin", PeerBody::Hello(Hello { origin, backup: 4, ..<_>::default() })),
         ("Admitted, with an origin", admitted(<_>::default(), origin, None, None)),
         (
@@ -202,7 +207,8 @@ fn messages_between_members_keep_their_encoding() {
         ("UnknownSession", PeerBody::UnknownSession { session: 1 }),
         ("AskRoster", PeerBody::AskRoster { index: 1 }),
         ("Roster", PeerBody::Roster(roster)),
-        ("Refused, with an origin", refused(Some(boot), origin)),
+        ("Refused, with an origin", refused(Some(boot), origin, None)),
+        ("Refused, with a past", refused(None, None, Some(past))),
         ("Compare", PeerBody::Compare { applied: 1 }),
         ("Compared", PeerBody::Compared { index: 1, fingerprint, wants_answer: true }),
         ("Raft", PeerBody::Raft(vec![bytes, bytes])),

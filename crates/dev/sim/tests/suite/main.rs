@@ -13,6 +13,7 @@ mod impostors;
 mod mutants;
 mod operator;
 mod put_order;
+mod removal;
 mod scripts;
 mod sleep;
 mod slow_lines;

@@ -154,7 +154,7 @@ impl Local {
         let handshake = peer.and_then(|it| it.handshakes.get(&(it.active.as_ref()?.boot, link)));
         if let Some(Handshake { identity, key, .. }) = handshake.cloned() {
             let reason = format!("member {} refuses it: {why}", self.identity.name());
-            let refusal = refusal(&self.identity, &identity, reason, false);
+            let refusal = refusal(&self.identity, &identity, reason, None);
             self.send_by_name(link, (&identity.name, key), &refusal);
         }
     }

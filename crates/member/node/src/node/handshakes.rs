@@ -13,11 +13,6 @@ use crate::local::outbox::OnDurable;
 use crate::local::phase::Phase;
 use crate::peers::handshake::{Action, Handshaker, is_for};
 use crate::peers::rosters::Rosters;
-use crate::running::Running;
-
-/// A guest of the npm package keeps its copy when it reads this: see `client/error-kinds.js`.
-const REMOVED_BY_FORK: &str =
-    "That cluster was forced from one member's data, so this directory may have newer changes";
 
 impl Node {
     /// Handles the identity that a peer sends on a direct link. Older links to the same boot (run)
@@ -103,17 +98,15 @@ impl Node {
                               longer valid; start it with the first link, or ask for a new one";
                 self.enter_refused(reason.into());
             }
-            PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member }
+            PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member, past }
                 if is_for(&self.local.identity, incarnation, boot)
                     // A stranger can provoke a keyed refusal of this boot under another id.
                     && member == self.local.identity.formed().map(|ids| ids.1.0)
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
             {
-                let is_fork = origin.unwrap_or_default().forks > self.local.identity.origin().forks;
+                let history = (origin.unwrap_or_default(), &past.unwrap_or_default());
                 match removed {
-                    true if self.stage.running().is_some_and(Running::confirm_removal) => {}
-                    true if is_fork => self.local.halt(format!("{reason}. {REMOVED_BY_FORK}")),
-                    true => self.local.halt(reason),
+                    true => self.handle_removal((from, link, by), history, reason),
                     false => self.enter_refused(reason),
                 }
             }
@@ -193,7 +186,7 @@ impl Node {
             rules: self.state.rules(&self.local.identity),
             members: &self.state.members,
             applied: self.state.applied,
-            last_index: raft.map_or(0, RaftNode::last_index),
+            raft,
             level: self.local.config.level,
             identity: &mut self.local.identity,
             peers: &mut self.local.peers,

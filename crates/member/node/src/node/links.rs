@@ -10,6 +10,7 @@ use api::member_keys::PublicKey;
 use api::noise::OrderedSession;
 
 use super::Node;
+use super::removal::reason_of_relay;
 use crate::clients::caller::{Origin, SessionAddress};
 use crate::clients::sessions::lost;
 use crate::config::{LinkId, LinkKind};
@@ -169,7 +170,10 @@ impl Node {
                     None => self.local.outbox.send(link, empty_piece(session)),
                 }
             }
-            Frame::Refused { code, reason } => self.handle_relay_refusal(code, reason),
+            Frame::Inquiry { conn, member, key } => self.answer_inquiry(link, conn, (&member, key)),
+            Frame::Refused { code, reason } => {
+                self.handle_relay_refusal(code, reason_of_relay(reason));
+            }
             Frame::Register(_)
             | Frame::Report(_)
             | Frame::Proof { .. }
@@ -179,6 +183,7 @@ impl Node {
             | Frame::Piece { .. }
             | Frame::Rebind { .. }
             | Frame::Rebound { .. }
+            | Frame::Verdict { .. }
             | Frame::Unknown => {}
         }
     }

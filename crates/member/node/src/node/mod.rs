@@ -15,6 +15,7 @@ mod life;
 mod links;
 mod overdue;
 mod queue;
+mod removal;
 mod reports;
 mod sleep;
 mod time;

@@ -249,6 +249,11 @@ impl Identity {
         self.boots.last()
     }
 
+    /// The nonces of the latest boots, up to this one.
+    pub(crate) fn latest_nonces(&self) -> &[u64] {
+        &self.boots.nonces
+    }
+
     /// The answer to a peer that asks for the nonce of a boot: that nonce, [`DISOWNED`], or 0 if
     /// nothing is known of such a boot.
     pub(crate) fn proof_for(&self, (peer, member): (&str, Option<RaftId>), counter: u64) -> u64 {

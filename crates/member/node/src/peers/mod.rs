@@ -30,6 +30,7 @@ mod links;
 #[cfg(feature = "testing")]
 pub(crate) mod memory_snapshot;
 pub(crate) mod noise;
+pub(crate) mod past;
 mod peer;
 pub(crate) mod private_key;
 mod quiet;

@@ -165,7 +165,8 @@ pub(super) fn end_forcing(local: &mut Local, state: &Replicated, raft: &mut Raft
 }
 
 /// Disconnects removed members. If this member was removed, it halts.
-pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, me: RaftId) {
+pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, raft: &RaftNode) {
+    let me = raft.id();
     if state.members.is_removed(me) {
         // Do not halt a guest that is shutting down: it has requested its own removal.
         return match local.phase {
@@ -183,7 +184,7 @@ pub(super) fn disconnect_removed(local: &mut Local, state: &Replicated, me: Raft
             let is_ours =
                 answered || may_notify_removed(&local.identity, &local.peers, members, link);
             if is_ours && state.members.may_confirm_removal(me) {
-                let removal = removal(&local.identity, &identity);
+                let removal = removal(&local.identity, &identity, (raft, state.applied));
                 local.send_by_name(link, (&identity.name, key), &removal);
             }
         }

@@ -294,7 +294,7 @@ impl Running {
         self.reconfigurer(local, state).revoke_overdue_invitation();
         leader::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
         self.comparer(local, state).tick();
-        members::disconnect_removed(local, state, self.raft.id());
+        members::disconnect_removed(local, state, &self.raft);
         self.watches.notify_progress(local, &state.store);
         self.ask_for_heartbeat(local, state);
     }

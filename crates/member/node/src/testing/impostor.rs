@@ -278,6 +278,7 @@ impl Impostor {
             removed: true,
             by: Some(self.hello.me.boot),
             origin: None,
+            past: None,
             member: peer.formed.map(|(_, id)| id.0),
         };
         self.named(&peer.name, key, &removal)

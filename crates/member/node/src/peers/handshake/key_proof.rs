@@ -52,7 +52,7 @@ impl Handshaker<'_> {
             self.identity.name(),
             hello.me.name
         );
-        let refusal = refusal(self.identity, &hello.me, reason, false);
+        let refusal = refusal(self.identity, &hello.me, reason, None);
         self.send(link, (&hello.me.name, hello.key), &refusal)
     }
 

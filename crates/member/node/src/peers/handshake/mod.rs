@@ -25,7 +25,7 @@ pub(super) mod state;
 mod table;
 
 use api::cluster::Invitation;
-use api::frame::{Answer, Hello, MemberIdentity, PeerBody, Route};
+use api::frame::{Answer, Hello, MemberIdentity, Past, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
 use api::member_keys::{PublicKey, Roster, Trust};
 use api::{limits, noise};
@@ -36,9 +36,11 @@ pub(crate) use self::newcomers::longest_absent;
 use self::old_release::supported_key;
 pub(crate) use self::origin::may_notify_removed;
 use crate::config::{LinkId, Urls};
+use crate::consensus::raft_node::RaftNode;
 use crate::local::clock::Time;
 use crate::peers::boots::may_be_forgotten;
 use crate::peers::identity::Identity;
+use crate::peers::past::past_of;
 use crate::peers::{Handshake, Opening, Path, Peer, Peers};
 use crate::state::membership::{Claim, ClusterMember, Members, Rules};
 
@@ -118,7 +120,7 @@ pub(crate) struct Handshaker<'a> {
     pub(crate) members: &'a Members,
     pub(crate) rules: Rules,
     pub(crate) applied: u64,
-    pub(crate) last_index: u64,
+    pub(crate) raft: Option<&'a RaftNode>,
     /// The feature level of this build.
     pub(crate) level: u32,
     pub(crate) identity: &'a mut Identity,
@@ -198,7 +200,7 @@ impl Handshaker<'_> {
             invitation: invitation.map_or_else(Vec::new, invitation_proof),
             is_permanent: self.is_permanent,
             shown_name: self.shown_name.to_owned(),
-            last_index: self.last_index,
+            last_index: self.raft.map_or(0, RaftNode::last_index),
             challenge: handshake.challenge,
             seen_counter: seen.counter,
             answer,
@@ -263,7 +265,8 @@ impl Handshaker<'_> {
         let other_history = self.other_history(hello);
         let is_ours = other_history.is_none() && !is_introduction;
         if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
-            return self.notify_removed(link, hello).into_iter().collect();
+            let notice = self.removal_notice(link, &hello.me, hello.key);
+            return notice.map(|frame| Action::Send(link, frame)).into_iter().collect();
         }
         if !self.may_handshake(&hello.me) && !self.is_invited(hello) {
             return Vec::new();
@@ -564,14 +567,20 @@ impl Handshaker<'_> {
         let peer = &hello.me;
         self.peers.forget(&peer.name, (peer.boot, link));
         let reason = format!("member {} refuses it: {reason}", self.identity.name());
-        let refusal = refusal(self.identity, peer, reason, false);
+        let refusal = refusal(self.identity, peer, reason, None);
         self.send(link, (&peer.name, hello.key), &refusal)
     }
 
-    /// Notifies a peer that it was removed from the cluster, unless another member has to do that.
-    fn notify_removed(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
+    /// The frame that tells a removed peer of its removal, unless another member has to do that.
+    pub(crate) fn removal_notice(
+        &mut self,
+        link: LinkId,
+        peer: &MemberIdentity,
+        key: Option<PublicKey>,
+    ) -> Option<Vec<u8>> {
         self.identity.formed().filter(|(_, me)| self.members.may_confirm_removal(*me))?;
-        self.send(link, (&hello.me.name, hello.key), &removal(self.identity, &hello.me))
+        let removal = removal(self.identity, peer, (self.raft?, self.applied));
+        named_frame(self.identity, self.peers, link, (&peer.name, key), &removal)
     }
 
     /// The action that sends a frame to a peer by its name.
@@ -607,16 +616,20 @@ pub(crate) fn route_by_name(identity: &Identity, to: &str) -> Route {
 }
 
 /// The message that tells a peer that it was removed from the cluster of `identity`.
-pub(crate) fn removal(identity: &Identity, peer: &MemberIdentity) -> PeerBody<'static> {
-    refusal(identity, peer, removed_message(identity), true)
+pub(crate) fn removal(
+    identity: &Identity,
+    peer: &MemberIdentity,
+    (raft, applied): (&RaftNode, u64),
+) -> PeerBody<'static> {
+    refusal(identity, peer, removed_message(identity), Some(past_of(identity, raft, applied)))
 }
 
-/// The message that tells a peer why it is refused.
+/// The message that tells a peer why it is refused. Only a removal has a `past`.
 pub(crate) fn refusal(
     identity: &Identity,
     peer: &MemberIdentity,
     reason: String,
-    removed: bool,
+    past: Option<Past>,
 ) -> PeerBody<'static> {
     let by = Some(identity.boot());
     let origin = Some(identity.origin());
@@ -624,7 +637,8 @@ pub(crate) fn refusal(
         incarnation: peer.incarnation,
         boot: peer.boot,
         reason,
-        removed,
+        removed: past.is_some(),
+        past,
         by,
         origin,
         member: peer.formed.map(|(_, id)| id.0),
