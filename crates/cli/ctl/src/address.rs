@@ -1,39 +1,40 @@
 //! The forms of an endpoint.
 
 /// Splits an endpoint as etcd's client does: into its scheme in lower case, which may be empty, and
-/// `HOST:PORT` or the file of a socket. No host means this machine. It drops a URL's path, so call
-/// [`check_endpoint`] before connecting.
-#[must_use]
-pub fn split_endpoint(endpoint: &str) -> (String, String) {
-    let endpoint = endpoint.trim();
-    let socket = endpoint.split_once(':').filter(|(scheme, _)| ["unix", "unixs"].contains(scheme));
-    if let Some((scheme, path)) = socket {
-        return (
-            scheme.into(),
-            path.strip_prefix("//").unwrap_or(path).trim_end_matches('/').into(),
-        );
-    }
-    let (scheme, rest) = endpoint.split_once("://").unwrap_or(("", endpoint));
-    let address = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let host = if address.starts_with(':') { "localhost" } else { "" };
-    (scheme.to_ascii_lowercase(), format!("{host}{address}"))
-}
-
-/// Checks that [`split_endpoint`] drops nothing of an endpoint.
+/// `HOST:PORT` or the file of a socket. No host means this machine.
 ///
 /// # Errors
 /// Fails for a URL with a path or a query, which may name another store than the root of its host.
-pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
+pub fn split_endpoint(endpoint: &str) -> Result<(String, String), String> {
     let endpoint = crate::without_login(endpoint.trim());
-    let (scheme, address) = split_endpoint(&endpoint);
-    let rest = endpoint.split_once("://").map_or(&*endpoint, |(_, rest)| rest);
-    if scheme.starts_with("unix") || !rest.trim_end_matches('/').contains(['/', '?', '#']) {
-        return Ok(());
+    let (scheme, rest) = split_scheme(&endpoint);
+    if matches!(&*scheme, "unix" | "unixs") {
+        return Ok((scheme, rest.into()));
     }
-    Err(format!(
-        "the endpoint of {address} has a path or a query, but requests would go to the root of \
-         that host: remove it if the root is meant, or give this store a host name of its own"
-    ))
+    let rest = rest.trim_end_matches('/');
+    if let Some((address, _)) = rest.split_once(['/', '?', '#']) {
+        return Err(format!(
+            "the endpoint of {address} has a path or a query, but requests would go to the root of \
+             that host: remove it if the root is meant, or give this store a host name of its own"
+        ));
+    }
+    let host = if rest.starts_with(':') { "localhost" } else { "" };
+    Ok((scheme, format!("{host}{rest}")))
+}
+
+/// The scheme of an endpoint in lower case, or an empty text if it has none.
+#[must_use]
+pub fn endpoint_scheme(endpoint: &str) -> String {
+    split_scheme(endpoint.trim()).0
+}
+
+fn split_scheme(endpoint: &str) -> (String, &str) {
+    let socket = endpoint.split_once(':').filter(|(scheme, _)| matches!(*scheme, "unix" | "unixs"));
+    let (scheme, rest) = match socket {
+        Some((scheme, file)) => (scheme, file.strip_prefix("//").unwrap_or(file)),
+        None => endpoint.split_once("://").unwrap_or(("", endpoint)),
+    };
+    (scheme.to_ascii_lowercase(), rest)
 }
 
 #[cfg(test)]
@@ -42,14 +43,19 @@ mod tests {
 
     #[test]
     fn no_part_of_an_endpoint_is_ignored() {
-        for whole in ["a:1", "http://a:1/", "http://ann:p/w@a:1", "unix:///run/a", "unixs:run/a"] {
-            assert_eq!(check_endpoint(whole), Ok(()), "{whole}");
-        }
-        for more in
-            ["a:1/b", "https://a/b/", "http://a?secret", "http://a/#b", "http://u:secret@a/b"]
-        {
-            let refusal = check_endpoint(more).expect_err(more);
-            assert!(!refusal.contains("secret"), "{refusal}");
+        for more in [
+            "a:1/b",
+            "https://a/b/",
+            "http://a?secret",
+            "http://a/#b",
+            "http://u:secret@a/b",
+            "http://a:1/stores/ann@b",
+            "http://u:secret/secret@a",
+        ] {
+            for endpoint in [more, &crate::without_login(more)] {
+                let refusal = split_endpoint(endpoint).expect_err(endpoint);
+                assert!(!refusal.contains("secret"), "{refusal}");
+            }
         }
     }
 
@@ -59,14 +65,15 @@ mod tests {
             (":2379", "", "localhost:2379"),
             (" a:1", "", "a:1"),
             ("http://:1", "http", "localhost:1"),
-            ("HTTPS://a:1/health?b#c", "https", "a:1"),
-            ("http://[::1]:1?b", "http", "[::1]:1"),
+            ("HTTPS://a:1/", "https", "a:1"),
+            ("http://ann:pw@[::1]:1", "http", "[::1]:1"),
             ("unix:///run/a.sock", "unix", "/run/a.sock"),
             ("unix:/run/a.sock", "unix", "/run/a.sock"),
             ("unixs:a.sock", "unixs", "a.sock"),
             ("unixs://localhost:1", "unixs", "localhost:1"),
         ] {
-            assert_eq!(split_endpoint(endpoint), (scheme.into(), address.into()));
+            assert_eq!(split_endpoint(endpoint), Ok((scheme.into(), address.into())));
+            assert_eq!(endpoint_scheme(endpoint), scheme);
         }
     }
 }

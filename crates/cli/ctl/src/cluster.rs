@@ -122,6 +122,8 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
         return Err(Failure::args("--uses must be a small number"));
     };
     let ttl = i64::try_from(client.input.duration("ttl").as_secs()).unwrap_or(i64::MAX);
+    let endpoint = client.endpoints().first().cloned().unwrap_or_default();
+    let (scheme, address) = crate::split_endpoint(&endpoint).map_err(Failure::args)?;
     let lease = client.call::<methods::LeaseGrant>(LeaseGrantRequest::of_invitation(ttl)).await?.id;
     let (is_learner, votes) = (client.input.is_on("learner"), client.input.is_on("vote"));
     let invitation = Some(Invitation { uses, lease, is_learner, votes, ..Invitation::default() });
@@ -134,8 +136,6 @@ pub(crate) async fn invite<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     }
     client.show(&answer, || {
         let key = answer.invitation.as_ref().map(|created| Invitation::text(&created.key));
-        let endpoint = client.endpoints().first().cloned().unwrap_or_default();
-        let (scheme, address) = crate::split_endpoint(&endpoint);
         let scheme = if scheme.is_empty() { "http" } else { &scheme };
         format!("{scheme}://{address}/#join={}\n", key.unwrap_or_default()).into()
     })

@@ -41,7 +41,7 @@ mod utl;
 mod watch;
 mod watches;
 
-pub use address::{check_endpoint, split_endpoint};
+pub use address::{endpoint_scheme, split_endpoint};
 pub use host::{
     Cluster, DataDir, File, Host, MEMBER_SCHEME, ReadRange, RestoredMember, Stream, Target,
 };

@@ -29,11 +29,14 @@ pub fn hide_secrets(text: &str) -> String {
 pub fn without_login(endpoint: &str) -> String {
     let start = endpoint.find("://").map_or(0, |at| at + "://".len());
     let (scheme, rest) = endpoint.split_at(start);
-    match rest.rsplit_once('@') {
-        Some((_, address)) if !endpoint.starts_with("unix:") && !endpoint.starts_with("unixs:") => {
-            format!("{scheme}{address}")
+    let is_socket = endpoint.starts_with("unix:") || endpoint.starts_with("unixs:");
+    match rest.rsplit_once('@').filter(|_| !is_socket) {
+        // In a URL this is a path or a query, which must still be refused, but it may be a password.
+        Some((before, after)) if before.contains(['/', '?', '#']) => {
+            format!("{scheme}{HIDDEN}/{HIDDEN}@{after}")
         }
-        _ => endpoint.to_owned(),
+        Some((_, address)) => format!("{scheme}{address}"),
+        None => endpoint.to_owned(),
     }
 }
 

@@ -58,16 +58,16 @@ struct Members {
 
 /// Forwards connections until the process ends.
 pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
+    let mut all = Vec::new();
     for endpoint in &args.endpoints {
-        ctl::check_endpoint(endpoint).map_err(|why| anyhow!("--endpoints: {why}"))?;
+        let (_, address) =
+            ctl::split_endpoint(endpoint).map_err(|why| anyhow!("--endpoints: {why}"))?;
+        if !address.is_empty() {
+            all.push(Member { address, down_until: Mutex::default() });
+        }
     }
-    let addresses =
-        args.endpoints.iter().map(|endpoint| ctl::split_endpoint(&ctl::without_login(endpoint)).1);
-    let all = addresses
-        .filter(|address| !address.is_empty())
-        .map(|address| Member { address, down_until: Mutex::default() });
     let members: &'static Members = Box::leak(Box::new(Members {
-        all: all.collect(),
+        all,
         next: AtomicUsize::new(0),
         retry_delay: args.retry_delay,
     }));
@@ -75,8 +75,7 @@ pub(crate) async fn run(args: GatewayArgs) -> Result<()> {
     let url = ListenUrl::of_address("http", &args.listen_addr);
     let url = url.map_err(|why| anyhow!("--listen-addr: {why}"))?;
     let (urls, listeners) = bind("--listen-addr", &[url]).await?;
-    let url = urls[0].to_string();
-    let (_, address) = ctl::split_endpoint(&url);
+    let (_, address) = ctl::split_endpoint(&urls[0].to_string()).map_err(anyhow::Error::msg)?;
     tracing::info!(target: USER_LOG, "ready to proxy client requests at {address}");
     join_all(listeners.into_iter().map(|listener| members.accept(listener))).await;
     Ok(())

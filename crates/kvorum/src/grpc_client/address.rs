@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ctl::{Target, check_endpoint, split_endpoint};
+use ctl::{Target, endpoint_scheme, split_endpoint};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -27,9 +27,8 @@ type TlsConfig = (ServerName<'static>, Arc<ClientConfig>);
 impl Address {
     /// Parses `HOST:PORT`, `http://…`, `https://…`, `unix://PATH` or `unixs://PATH`.
     pub(crate) fn parse(text: &str, target: &Target) -> Result<Self, String> {
-        check_endpoint(text)?;
         let prefers_tls = target.tls || uses_tls(target);
-        let (scheme, address) = split_endpoint(text);
+        let (scheme, address) = split_endpoint(text)?;
         let (use_tls, is_unix) = match &*scheme {
             "" => (prefers_tls, false),
             "http" => (uses_tls(target), false),
@@ -84,7 +83,7 @@ fn check_files(target: &Target) -> anyhow::Result<()> {
 
 /// Whether the first endpoint gets TLS. As in etcd's client, all others then get it, too.
 pub(crate) fn uses_tls(target: &Target) -> bool {
-    target.endpoints.first().is_some_and(|first| match &*split_endpoint(first).0 {
+    target.endpoints.first().is_some_and(|first| match &*endpoint_scheme(first) {
         "http" => false,
         "https" | "unixs" => true,
         _ => target.tls,

@@ -116,6 +116,10 @@ impl FromStr for ListenUrl {
             }
         };
         let rest = rest.strip_suffix('/').unwrap_or(rest);
+        if rest.contains(['/', '?', '#']) {
+            let message = "the URL has a path or a query, but only the root of a host can be used";
+            return Err(message.into());
+        }
         let authority: Authority = rest.parse().map_err(|e| format!("{e}"))?;
         let port = authority.port_u16().ok_or("it has no port")?;
         if authority.as_str().contains('@') {
@@ -154,6 +158,9 @@ mod tests {
             ["127.0.0.1:2379", "unix://", "ftp://h:1", "http://h", "http://", "http://u@h:1"]
         {
             assert!(invalid.parse::<ListenUrl>().is_err(), "{invalid}");
+        }
+        for more in ["http://h:1/staging", "http://h:1?a", "http://h:1/#a"] {
+            assert!(more.parse::<ListenUrl>().expect_err(more).contains("has a path"));
         }
     }
 }

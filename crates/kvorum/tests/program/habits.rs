@@ -46,14 +46,27 @@ async fn an_endpoint_may_lack_its_host_but_has_no_path() {
     for endpoint in [format!(":{port}"), format!("HTTP://:{port}/")] {
         assert_eq!(ctl_at(&endpoint, &["put", "a", "b"], b"").out, "OK\n", "{endpoint}");
     }
-    let (root, staging) = (format!(":{port}"), format!("http://:{port}/staging"));
-    for (endpoint, args) in [
-        (&staging, vec!["put", "a", "c"]),
-        (&root, vec!["diff", "--to", &*staging]),
-        (&root, vec!["make-mirror", &*staging]),
+    let root = format!("http://127.0.0.1:{port}");
+    let (staging, key) = (format!("{root}/staging"), "0".repeat(32));
+    let dir = tempfile::tempdir().expect("create a temp dir");
+    let any = "http://127.0.0.1:0";
+    let flags = ["listen-client-urls", "advertise-client-urls", "listen-peer-urls"];
+    let own = format!("server {}", flags.map(|flag| format!("--{flag} {any}")).join(" "));
+    for line in [
+        format!("ctl --endpoints {staging} put a c"),
+        format!("ctl --endpoints {staging}/ann@127.0.0.1:{port} put a c"),
+        format!("ctl --endpoints {root} diff --to {staging}"),
+        format!("ctl --endpoints {root} make-mirror {staging}"),
+        format!("bench put --endpoints {staging}"),
+        format!("gateway start --listen-addr 127.0.0.1:0 --endpoints {staging}"),
+        format!("grpc-proxy start --listen-addr 127.0.0.1:0 --endpoints {staging}"),
+        format!("{own} --follow {staging}"),
+        format!("{own} --relay {staging}/relay"),
+        format!("{own} --join '{staging}/#join={key}'"),
+        format!("server --listen-client-urls {staging}"),
     ] {
-        let refused = ctl_at(endpoint, &args, b"");
-        assert!(refused.code != Some(0) && refused.err.contains("has a path"), "{refused:?}");
+        let printed = bash(dir.path(), &format!("timeout 60 $K {line} || echo refused"));
+        assert!(printed.contains("has a path") && printed.contains("refused"), "{line}: {printed}");
     }
 }
 

@@ -47,7 +47,7 @@ async fn list(members: &Members) -> Result<Vec<Member>, String> {
 /// because members may advertise URLs that the proxy cannot reach. If one of them has TLS, no URL
 /// without TLS is added.
 fn endpoints(target: &Target, members: Vec<Member>) -> Vec<String> {
-    let has_tls = |url: &String| ["https", "unixs"].contains(&&*ctl::split_endpoint(url).0);
+    let has_tls = |url: &String| ["https", "unixs"].contains(&&*ctl::endpoint_scheme(url));
     let needs_tls = uses_tls(target) || target.endpoints.iter().any(has_tls);
     let bare = |url: &str| url.trim_start_matches("http://").trim_end_matches('/').to_owned();
     let voters = members.into_iter().filter(|member| !member.is_learner);
