@@ -210,7 +210,8 @@ async fn the_status_names_what_keeps_a_replica_from_following() {
 async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them() {
     let mut source = server::start_one().await;
     let dir = tempfile::tempdir().expect("create a temp dir");
-    source.kv().put(put("kept", "1")).await.expect("put");
+    let both = ["kept", "changed"].map(|key| put(key, "1").into()).into();
+    source.kv().txn(api::kv::TxnRequest { success: both, ..<_>::default() }).await.expect("txn");
     source.terminate();
     server::copy_dir(&source.data(), &dir.path().join("old"));
     source.start_and_wait().await;
@@ -218,7 +219,9 @@ async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them
     let lease = lease.split(' ').nth(1).expect("an id");
     // These values need several parts of the history.
     let large = "x".repeat(900_000);
-    for (key, value) in [("lost", "older"), ("large", &large), ("larger", &large)] {
+    for (key, value) in
+        [("lost", "older"), ("large", &large), ("larger", &large), ("changed", "good")]
+    {
         source.kv().put(put(key, value)).await.expect("put");
     }
     until_it_says(&source, &format!("put lost precious --lease={lease}"), "OK");
@@ -235,9 +238,13 @@ async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them
     }
     // An application creates a key again that the restore has lost.
     source.kv().put(put("larger", "default")).await.expect("put");
-    until_it_says(&source, "compact 12 --physical", "compacted");
+    // Another key gets a version that could have followed the replica's.
+    for value in ["2", "3"] {
+        source.kv().put(put("changed", value)).await.expect("put");
+    }
+    until_it_says(&source, "compact 14 --physical", "compacted");
     // A directory in the place of the unfinished file makes the saving fail.
-    let file = ours.data().join("deleted-keys-6.db");
+    let file = ours.data().join("deleted-keys-7.db");
     std::fs::create_dir(file.with_extension("db.part")).expect("create a directory");
     ours.start();
     until_it_says(&ours, "endpoint status", "cannot save the keys");
@@ -254,7 +261,11 @@ async fn a_replica_saves_the_keys_that_a_restore_has_lost_before_it_deletes_them
     assert_eq!(try_ctl(&ours, &restore).code, Some(0));
     let mut saved = server::members(&["default"]).remove(0).at(data);
     saved.start_and_wait().await;
-    assert_eq!(try_ctl(&saved, "get a z --keys-only").out, "large\n\nlarger\n\nlost\n\n");
+    assert_eq!(
+        try_ctl(&saved, "get a z --keys-only").out,
+        "changed\n\nlarge\n\nlarger\n\nlost\n\n"
+    );
+    assert_eq!(value(&saved, "changed").await, "good");
     assert_eq!(value(&saved, "larger").await, large);
     let lost = try_ctl(&saved, "get lost -w fields").out;
     assert!(lost.contains("precious") && lost.contains("\"Lease\" : 0"), "{lost}");

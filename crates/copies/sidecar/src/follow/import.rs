@@ -140,7 +140,7 @@ impl Importer<'_> {
     }
 
     /// Synthesizes tombstones for local keys whose deletion the followed cluster has compacted, and
-    /// saves those keys, with the ones that it has created again. Fails if a key that has not
+    /// saves those keys, with all that it has changed in that gap. Fails if a key that has not
     /// changed there since the local `revision` is different here: that cluster may have been
     /// restored since the replicator has last checked it.
     async fn reconcile_keys(
@@ -161,17 +161,15 @@ impl Importer<'_> {
             }));
         }
         let mut ours = local::keys(self.member).await?;
-        // The keys that were put anew there, perhaps because a restore had lost them.
+        // A restore there may have lost our value of any key that has changed since, whatever its
+        // version is now.
         let mut replaced = BTreeMap::new();
         for (key, (changed_at, theirs)) in theirs {
             let own = ours.remove(&key);
             if own != theirs && changed_at <= revision {
                 return Err(self.comparer.stop_serving(revision, &key_differs(&key)).await);
             }
-            if let (Some(own), Some(theirs)) = (own, theirs)
-                && own != theirs
-                && !theirs.may_follow(own)
-            {
+            if let Some(own) = own.filter(|own| Some(*own) != theirs) {
                 replaced.insert(key, own);
             }
         }

@@ -24,9 +24,6 @@ pub(super) struct Local {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Version {
     pub(super) lease: i64,
-    create_revision: i64,
-    /// The number of puts since the key was created.
-    puts: i64,
     /// A hash of the whole key-value pair.
     hash: u64,
 }
@@ -37,19 +34,9 @@ impl Version {
         let pair = KeyValue::decode(row.value.clone()).unwrap_or_default();
         let mut hasher = DefaultHasher::new();
         hasher.write(&pair.encode_to_vec());
-        let version = Self {
-            lease: pair.lease,
-            create_revision: pair.create_revision,
-            puts: pair.version,
-            hash: hasher.finish(),
-        };
+        let version = Self { lease: pair.lease, hash: hasher.finish() };
         // Copy the key, so that it does not keep the value in memory.
         (Bytes::copy_from_slice(&pair.key), (pair.version > 0).then_some(version))
-    }
-
-    /// Whether further puts can have turned `earlier` into this version.
-    pub(super) fn may_follow(self, earlier: Self) -> bool {
-        self.create_revision == earlier.create_revision && self.puts > earlier.puts
     }
 }
 

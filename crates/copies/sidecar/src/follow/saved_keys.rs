@@ -1,6 +1,6 @@
-//! Saves the keys that an import is about to delete. After a compaction, a key that a restore of
-//! the followed cluster has lost looks like one that was deleted, and the replica may have its only
-//! copy. Each import writes one backup, which is named after the replica's revision.
+//! Saves the values that an import is about to delete or replace. After a compaction, a value that
+//! a restore of the followed cluster has lost looks like one that was changed, and the replica may
+//! have its only copy. Each import writes one backup, which is named after the replica's revision.
 
 use std::collections::BTreeMap;
 
@@ -85,8 +85,8 @@ async fn write(
     let name = format!("{NAME_START}{revision}{NAME_END}");
     let failed = |why: String| {
         let text = format!(
-            "kvorum: cannot save the keys that the followed cluster no longer has in {}: {why}. \
-             The replica keeps them, and goes on once there is space",
+            "kvorum: cannot save the keys that the followed cluster has deleted or replaced in {}: \
+             {why}. The replica keeps them, and goes on once there is space",
             files.location(&name)
         );
         Error::Other(Code::ResourceExhausted, text)
