@@ -160,15 +160,16 @@ scene('json refuses what it would drop, at any depth and in each write', async (
   ];
   const collections = [new Map([[1, 2]]), new Set([1]), [1].values(), new Headers({ a: '1' })];
   const others = [Promise.resolve(1), { then() {} }, new Blob(['a']), new Error('a')];
-  for (const lost of [...collections, ...others]) {
+  const opaque = [/a/, new Response('a'), new ReadableStream()];
+  for (const lost of [...collections, ...others, ...opaque, NaN, -Infinity]) {
     for (const value of [lost, { a: [{ b: lost }] }, { toJSON: () => lost }])
       for (const write of writes) await assert.rejects(write(value), /^TypeError: JSON /);
   }
   assert.equal((await etcd.get('k')).count, 0);
   const ownForm = Object.assign(new Set([1]), { toJSON: () => [1] });
   assert.equal(
-    json.encode({ at: new Date(0), ownForm, absent: undefined, empty: {} }),
-    '{"at":"1970-01-01T00:00:00.000Z","ownForm":[1],"empty":{}}',
+    json.encode({ at: new Date(0), ownForm, absent: undefined, empty: {}, none: null }),
+    '{"at":"1970-01-01T00:00:00.000Z","ownForm":[1],"empty":{},"none":null}',
   );
 });
 
@@ -177,6 +178,50 @@ scene('a write of stm throws once its function has returned', async (stage) => {
   const { tx } = await etcd.stm((tx) => ({ tx }));
   assert.throws(() => tx.put('k', 'late'), /has returned before this write of "k"/);
   assert.throws(() => tx.delete('k'), /has returned before this write of "k"/);
+});
+
+for (const clock of [undefined, new kvorum.Clock()]) {
+  scene(
+    `stm commits nothing if a write comes late: ${clock ? 'a clock' : 'real time'}`,
+    async (stage) => {
+      const etcd = await kvorum.open({ clock });
+      stage.ends({ end: () => etcd.close() });
+      const credit = async (tx) =>
+        tx.put('to', (await tx.get('rate')) ?? (await tx.get('to')) ?? '1');
+      for (const first of [() => {}, (tx) => tx.put('from', '0')]) {
+        const work = (tx) => {
+          first(tx);
+          credit(tx).catch(() => {});
+        };
+        await assert.rejects(etcd.stm(work), /has returned before this write of "to"/);
+      }
+      assert.equal((await etcd.get('', ALL)).count, 0);
+      // A read that leads to no write does no harm.
+      await etcd.stm((tx) => {
+        tx.get('rate');
+        tx.put('from', '0');
+      });
+      assert.equal((await etcd.get('from')).count, 1);
+    },
+  );
+}
+
+scene('a write has the bytes from the time of its call', async (stage) => {
+  const etcd = await open(stage);
+  const putAndReuse = (put) => {
+    const bytes = Buffer.from('old');
+    const result = put(bytes);
+    bytes.write('new');
+    return result;
+  };
+  for (const write of [
+    () => putAndReuse((bytes) => etcd.put('k', bytes)),
+    () => putAndReuse((bytes) => etcd.txn({ then: [{ put: ['k', bytes] }] })),
+    () => etcd.stm((tx) => putAndReuse((bytes) => tx.put('k', bytes))),
+  ]) {
+    await write();
+    assert.equal(await etcd.take('k'), 'old', `${write}`);
+  }
 });
 
 scene('a rule and a reaction read no damaged value', async (stage) => {

@@ -8,6 +8,7 @@
 import { toBytes } from './bytes.js';
 import { Code, EtcdError } from './error.js';
 import { keyOf } from './keys.js';
+import { BYTES } from './option-types.js';
 import { checkOptions } from './options.js';
 import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
@@ -39,6 +40,14 @@ class Attempt {
   isOutdated = false;
   /** Whether the function has returned, so that a further write would be lost. */
   #hasReturned = false;
+  /** The calls of `get` that wait for an answer. */
+  #unanswered = 0;
+  /**
+   * The error of the first write that came too late.
+   *
+   * @type {TypeError | undefined}
+   */
+  #lateWrite;
 
   /**
    * @param {Client} etcd
@@ -52,13 +61,23 @@ class Attempt {
   /**
    * @template T
    * @param {(tx: any) => T | Promise<T>} work
+   * @param {Time} time
    */
-  async run(work) {
+  async run(work, time) {
+    let result;
     try {
-      return await work(this);
+      result = await work(this);
     } finally {
       this.#hasReturned = true;
     }
+    // A read that was not awaited may lead to a write. Without that write, the commit would be only
+    // a part of the transaction.
+    while (this.#unanswered > 0 && !this.#lateWrite) {
+      await Promise.allSettled([...this.#read.values()].map(({ kv }) => kv));
+      await sleep(0, time);
+    }
+    if (this.#lateWrite) throw this.#lateWrite;
+    return result;
   }
 
   /**
@@ -76,7 +95,8 @@ class Attempt {
     const fail = (/** @type {unknown} */ error) => Promise.reject(withOutcome(error, true));
     const read = this.#read.get(keyOf(key)) ?? { key, kv: this.#fetch(key).catch(fail) };
     this.#read.set(keyOf(key), read);
-    const kv = await read.kv;
+    this.#unanswered += 1;
+    const kv = await read.kv.finally(() => (this.#unanswered -= 1));
     return kv && exactValue(key, kv.value.slice(), options);
   }
 
@@ -87,7 +107,9 @@ class Attempt {
    */
   put(key, value, given = {}) {
     const { as, ...options } = checkOptions('a put in stm', given);
-    const data = as ? as.encode(value) : value;
+    const encoded = as ? as.encode(value) : value;
+    // The caller may use its buffer again before the commit.
+    const data = BYTES.has(encoded) ? toBytes(encoded).slice() : encoded;
     this.#write(key, { operation: { put: [key, data, options] }, value: data });
   }
 
@@ -100,9 +122,11 @@ class Attempt {
   /** @param {string} key @param {{ operation: Operation, value?: Data }} write */
   #write(key, write) {
     if (this.#hasReturned) {
-      throw new TypeError(
+      const error = new TypeError(
         `the function of stm has returned before this write of ${JSON.stringify(key)}: await all its work, and use for…of instead of forEach`,
       );
+      this.#lateWrite ??= error;
+      throw error;
     }
     this.#written.set(keyOf(key), write);
   }
@@ -181,7 +205,7 @@ export async function stm(etcd, work, { signal }, time, checkAuthor) {
   for (;;) {
     const attempt = new Attempt(etcd, signal);
     try {
-      const result = await attempt.run(work);
+      const result = await attempt.run(work, time);
       checkAuthor();
       if (await attempt.commit()) return result;
     } catch (error) {

@@ -18,18 +18,21 @@ import { exactText, lacksText, nameOf, strictText } from './text.js';
 const textOf = (data) => (ArrayBuffer.isView(data) ? strictText(data) : data);
 
 /**
- * Throws for an object whose contents `JSON.stringify` would drop.
+ * Throws for a number that `JSON.stringify` would change, or an object whose contents it would drop.
  *
  * @param {string} field
  * @param {any} value after its `toJSON`
  */
 function refuseLosses(field, value) {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  const isLostNumber = typeof value === 'number' && !Number.isFinite(value);
+  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
+  if (!isLostNumber && !isObject) return value;
   const [tag, place] = [tagOf(value), field && ` in the field ${JSON.stringify(field)}`];
+  if (isLostNumber) throw new TypeError(`JSON cannot encode ${value}${place}: give null or a text`);
   if (isBlob(value)) throw new TypeError(`JSON has none of the contents${place}. ${BLOB_ADVICE}`);
   if (typeof value.then === 'function')
     throw new TypeError(`JSON cannot encode the promise${place}: await it`);
-  const hasContents = Symbol.iterator in value || /Error|Weak|ArrayBuffer/.test(tag);
+  const hasContents = Symbol.iterator in value || !/^(Object|Number|Boolean)$/.test(tag);
   if (hasContents && !ArrayBuffer.isView(value) && Object.keys(value).length === 0)
     throw new TypeError(
       `JSON cannot encode the ${tag}${place}: make it an array or a plain object`,
@@ -42,8 +45,8 @@ export const json = {
   encode(value) {
     const text = JSON.stringify(value);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
-    // A replacer is many times slower, and what it refuses would be written as `{}`.
-    return text.includes('{}') ? JSON.stringify(value, refuseLosses) : text;
+    // A replacer is many times slower, and what it refuses would be written as `{}` or `null`.
+    return /{}|null/.test(text) ? JSON.stringify(value, refuseLosses) : text;
   },
   // Some editors begin a file of JSON with a byte order mark.
   decode: (data) => JSON.parse(textOf(data).replace(/^\uFEFF/, '')),
