@@ -39,6 +39,29 @@ scene('a subscriber is told to drop its keys when the client closes', async () =
   assert.equal(view.value, undefined);
 });
 
+scene('a view that fails keeps neither its keys nor its initial ones', async (stage) => {
+  const etcd = await kvorum.open();
+  stage.ends({ end: () => etcd.close() });
+  await etcd.put('k', 'old');
+  const initial = (await etcd.get('k')).kvs;
+  for (const [key, options] of [
+    ['k', {}],
+    ['', { initial }],
+  ]) {
+    const aborter = new AbortController();
+    const view = etcd.live(key, { ...options, signal: aborter.signal });
+    // This is how the bindings for Vue and Svelte follow a view.
+    let shown = view.value;
+    const drop = () => (shown = view.value);
+    const hear = (kvs) => {
+      shown = kvs;
+      aborter.abort();
+    };
+    await new Promise((failed) => view.subscribe(hear, failed, drop));
+    assert.equal(shown, undefined, key);
+  }
+});
+
 scene('a new listener gets no value from before', async (stage) => {
   const etcd = await kvorum.open();
   stage.ends({ end: () => etcd.close() });

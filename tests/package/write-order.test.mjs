@@ -167,7 +167,7 @@ test('the next user gets neither the initial keys nor those of a failed view', a
   await assert.rejects(etcd.get('k'), /logged out/);
   assert.deepEqual(
     [drop.mock.callCount(), live.value, etcd.live('k', { initial }).value],
-    [1, [], []],
+    [2, [], []],
   );
 });
 

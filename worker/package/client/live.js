@@ -215,7 +215,11 @@ export class Live {
     },
     drop = () => {},
   ) {
-    return this.#listen({ onValue, fail, drop, end: drop });
+    const dropAndFail = (/** @type {unknown} */ error) => {
+      drop();
+      fail(error);
+    };
+    return this.#listen({ onValue, fail: dropAndFail, drop, end: drop });
   }
 
   /** Returns each value. If several arrive during one iteration, only the newest is returned. */
@@ -269,8 +273,7 @@ export class Live {
     this.#listeners.add(listener);
     this.#startOrStop();
     if (this.#state === 'current') this.#notify(listener);
-    // This subscription outlasts a failure of the watch, because the listener then still shows its
-    // last keys, which it must drop when the user changes.
+    // This subscription outlasts a failure of the watch, so that the listener hears of the next user.
     const ignoreUsers = this.#source.calls.users?.onChange(() => {
       this.#dropIfOtherUser();
       queueMicrotask(() => subscription.aborted || listener.drop());
@@ -432,7 +435,7 @@ export class Live {
     if (hasFailed && (onEnd || (this.#wasDropped && !this.#value))) {
       [this.#entries, this.#revision, this.#state] = [[], -1, 'unread'];
       this.#publish(true);
-    }
+    } else this.#state = 'stale';
     if (hasFailed && onEnd) {
       queueMicrotask(() => onEnd(/** @type {Error} */ (error)));
       // Keep the subscribers, so that they get the keys of the next user.
