@@ -71,6 +71,18 @@ async fn an_undo_skips_the_keys_that_were_put_since() {
 }
 
 #[test]
+async fn an_undo_skips_the_keys_that_were_deleted_again() {
+    let screen = previewing().await;
+    screen.press("Delete 2 keys").await;
+    screen.says("[data-outcome=done]", "deleted 2 keys").await;
+    screen.member().put("x/2", "newer");
+    screen.member().delete("x/2");
+    screen.click("button", "Undo deleting the keys").await;
+    screen.says(".foot", "1 key restored. 1 key skipped (changed, or lease expired): x/2.").await;
+    assert_eq!(KEYS.map(|key| screen.stored(key).is_some()), [true, false, true]);
+}
+
+#[test]
 async fn a_deletion_whose_answer_is_lost_can_be_undone() {
     let screen = previewing().await;
     screen.member().delete("x/1");

@@ -189,6 +189,35 @@ async fn a_key_that_was_deleted_during_an_edit_can_be_put_again() {
 }
 
 #[test]
+async fn a_key_that_is_put_again_has_its_lease_or_needs_a_ttl() {
+    let screen = editing("old").await;
+    screen.fill("#ttl", "600").await;
+    screen.press("Put").await;
+    screen.says(ANSWER, "saved").await;
+    screen.fill("#value", "mine").await;
+    screen.member().delete("a");
+    screen.says(NEWER, "was deleted").await;
+    screen.press("Put").await;
+    screen.press("Put it again").await;
+    screen.until_stored("a", Some("mine")).await;
+    assert_eq!(screen.member().get("a").map(|kv| kv.lease), Some(1));
+    screen.says(ANSWER, "saved").await;
+
+    screen.fill("#value", "late").await;
+    screen.member().revoke(1);
+    screen.says(NEWER, "was deleted").await;
+    screen.press("Put").await;
+    screen.press("Put it again").await;
+    screen.says("#put-error", "its lease has ended").await;
+    assert_eq!(screen.stored("a"), None);
+    screen.fill("#ttl", "60").await;
+    screen.press("Put").await;
+    screen.press("Put it again").await;
+    screen.until_stored("a", Some("late")).await;
+    assert_ne!(screen.member().get("a").map(|kv| kv.lease), Some(0));
+}
+
+#[test]
 async fn a_copy_keeps_its_name_and_asks_before_it_replaces_a_key() {
     let screen = editing("old").await;
     screen.fill("#key", "b").await;

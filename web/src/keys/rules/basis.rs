@@ -27,6 +27,8 @@ pub enum Expiry {
     Keep,
     /// The key keeps its lease only if that has this id. With 0, the key does not expire.
     KeepOnly(i64),
+    /// The key gets this lease back, which it had until it was deleted.
+    Again(i64),
     /// The key gets a new lease of so many seconds.
     After(i64),
 }
@@ -37,6 +39,7 @@ impl Expiry {
         match self {
             Self::Keep => true,
             Self::KeepOnly(lease) => kv.lease == 0 || kv.lease == lease,
+            Self::Again(lease) => kv.lease == lease,
             Self::After(_) => false,
         }
     }

@@ -43,6 +43,12 @@ impl Deletions {
         newest_first.filter(|(key, _)| contains(key) && seen.insert(key)).cloned().collect()
     }
 
+    /// The keys that were deleted after a revision; `None` if some may be missing.
+    pub fn keys_after(&self, revision: i64) -> Option<BTreeSet<Bytes>> {
+        let later = self.all.iter().filter(|(_, deleted)| *deleted > revision);
+        self.gap().is_none().then(|| later.map(|(key, _)| key.clone()).collect())
+    }
+
     /// The revision of the last deletion before `revision`.
     pub fn last_before(&self, revision: i64) -> Option<i64> {
         self.all.iter().rev().map(|(_, deleted)| *deleted).find(|deleted| *deleted < revision)

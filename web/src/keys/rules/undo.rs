@@ -20,7 +20,7 @@ const NAMED_KEYS_MAX: usize = 5;
 pub struct Tally {
     /// The number of keys that are back.
     pub restored: u64,
-    /// The keys that exist again, or whose lease has expired.
+    /// The keys that were put since, even if they are deleted again, or whose lease has expired.
     pub skipped: Vec<Bytes>,
     /// The last key that was restored or skipped. It is empty before the first.
     pub last: Bytes,

@@ -1,13 +1,17 @@
 //! Undoes the deletion of many keys. The old values are read from the cluster's history, so this
 //! fails after a compaction.
 
+use std::collections::BTreeSet;
+
 use api::kv::{KeyValue, RangeRequest};
+use api::watch::WatchCreateRequest;
 use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use crate::browser::visit;
 use crate::keys::rules::undo::{self, Tally};
 use crate::keys::rules::{bulk, kube};
+use crate::keys::state::deletions;
 use crate::keys::state::report::Report;
 use crate::keys::state::write::txn;
 use crate::page::rules::outcome::Outcome;
@@ -96,10 +100,12 @@ impl BulkUndo {
             }
         }
         self.state.set(Undoable::Restoring);
+        let revision = range.revision + 1;
         let mut pager = RangePager::new(self.connection, range);
         while let Some(mut part) = pager.next().await? {
+            let deleted = self.deleted_after(revision, &part.kvs).await?;
             while !part.kvs.is_empty() {
-                self.put(undo::next(&mut part.kvs), tally).await?;
+                self.put(undo::next(&mut part.kvs), &deleted, tally).await?;
                 self.report.describe(format!("Restored {} so far", text::keys(tally.restored)));
             }
         }
@@ -107,21 +113,51 @@ impl BulkUndo {
         Ok(true)
     }
 
-    /// Restores keys in one transaction. If that fails, restores them one by one.
-    async fn put(self, pairs: Vec<KeyValue>, tally: &mut Tally) -> Result<(), Error> {
+    /// The keys in the range of `pairs` that were deleted after a revision. No transaction can tell
+    /// them from keys that have been absent all the time.
+    async fn deleted_after(
+        self,
+        revision: i64,
+        pairs: &[KeyValue],
+    ) -> Result<BTreeSet<Bytes>, Error> {
+        let Some((first, last)) = pairs.first().zip(pairs.last()) else {
+            return Ok(<_>::default());
+        };
+        let (key, range_end) = (first.key.clone(), api::paging::key_after(&last.key));
+        // A watch of a future revision would not report its progress.
+        let create =
+            WatchCreateRequest { key, range_end, start_revision: revision, ..<_>::default() };
+        let found = deletions::read(self.connection, create, || true).await?;
+        found.keys_after(revision).ok_or_else(|| match found.compact_revision {
+            0 => Error::Invalid("too many of its keys were deleted since".into()),
+            _ => Error::Compacted,
+        })
+    }
+
+    /// Restores the keys that were not `deleted` again, in one transaction. If that fails, restores
+    /// them one by one.
+    async fn put(
+        self,
+        pairs: Vec<KeyValue>,
+        deleted: &BTreeSet<Bytes>,
+        tally: &mut Tally,
+    ) -> Result<(), Error> {
         let mut groups = vec![&pairs[..]];
         while let Some(pairs) = groups.pop() {
-            match (txn(self.connection, undo::txn(pairs)).await, pairs) {
-                (Ok((answer, _)), _) if undo::are_back(pairs, &answer) => {
-                    tally.restored += pairs.len() as u64;
-                }
-                // A key whose lease has expired cannot be restored.
-                (Ok(_) | Err(Error::LeaseNotFound), [kv]) => tally.skipped.push(kv.key.clone()),
-                (Ok(_) | Err(Error::LeaseNotFound), _) => {
+            let are_back = !pairs.iter().any(|kv| deleted.contains(&kv.key))
+                && match txn(self.connection, undo::txn(pairs)).await {
+                    Ok((answer, _)) => undo::are_back(pairs, &answer),
+                    // A key whose lease has expired cannot be restored.
+                    Err(Error::LeaseNotFound) => false,
+                    Err(error) => return Err(error),
+                };
+            match pairs {
+                _ if are_back => tally.restored += pairs.len() as u64,
+                [kv] => tally.skipped.push(kv.key.clone()),
+                _ => {
                     groups.extend(pairs.chunks(1).rev());
                     continue;
                 }
-                (Err(error), _) => return Err(error),
             }
             tally.last = pairs[pairs.len() - 1].key.clone();
         }

@@ -80,7 +80,7 @@ impl DeletedKeys {
     }
 }
 
-/// Reads the deletions of the keys of `create`, as long as they are wanted.
+/// Reads the deletions of the keys of `create` from its start revision on, while they are wanted.
 pub(crate) async fn read(
     connection: Connection,
     create: WatchCreateRequest,
@@ -88,7 +88,7 @@ pub(crate) async fn read(
 ) -> Result<Deletions, Error> {
     let create = WatchCreateRequest { filters: vec![FilterType::NoPut as i32], ..create };
     let mut found = Deletions::default();
-    let mut replay = Replay::open(connection, &create, 1)?;
+    let mut replay = Replay::open(connection, &create, create.start_revision.max(1))?;
     while is_wanted() {
         time::sleep(POLL_INTERVAL_MS).await;
         for response in replay.responses.take() {

@@ -93,7 +93,13 @@ impl Editor {
     pub(crate) fn overwrite(self) {
         if let Some(Conflict { yours, theirs }) = self.conflict.get_untracked() {
             self.copies.write_value().remove(&theirs.key);
-            self.send(Write { seen: theirs, ..yours });
+            // A deleted key has no lease that it could keep.
+            let expiry = match (yours.expiry, yours.seen.lease) {
+                (Expiry::Keep, lease) if lease != 0 && theirs.version == 0 => Expiry::Again(lease),
+                (Expiry::Again(_), _) if theirs.version > 0 => Expiry::Keep,
+                (expiry, _) => expiry,
+            };
+            self.send(Write { seen: theirs, expiry, ..yours });
         }
     }
 
@@ -175,6 +181,7 @@ impl Put {
                 Ok(lease) => Some(lease),
                 Err(error) => return Outcome::of_grant(description, &error),
             },
+            Expiry::Again(lease) => Some(lease),
             expiry => (!expiry.keeps(seen)).then_some(0),
         };
         let known_revision = self.cluster.newest_header().revision;
@@ -196,10 +203,14 @@ impl Put {
                 );
                 return self.resolve(&put, lease).await;
             }
+            Err(Error::LeaseNotFound) if matches!(expiry, Expiry::Again(_)) => {
+                let why = "not done, because its lease has ended. Give it a TTL";
+                Outcome::Failed(format!("{description}: {why}."))
+            }
             Err(error) => Outcome::of_write(description, &error),
         };
         // No key has the new lease. If revoking it fails, it expires by itself.
-        if let Some(id) = lease.filter(|id| *id != 0) {
+        if let Some(id) = lease.filter(|_| matches!(expiry, Expiry::After(_))) {
             let cluster = self.cluster;
             cluster.spawn(
                 async move { drop(cluster.request(&LeaseRevokeRequest { id }.into()).await) },
