@@ -1,7 +1,11 @@
 //! Answers the page's reads from a backup, as a member would. It runs in a Worker
 //! (`web/assets/viewer.js`), because only there can a file be read synchronously.
 
+use std::collections::BTreeMap;
+
+use api::history::GrantedLease;
 use api::kv::{KeyValue, RangeRequest, ResponseHeader};
+use api::lease::LeaseTimeToLiveResponse;
 use api::paging::key_after;
 use api::session::{Answer, ClientMessage, RangePartResponse, Request, Response, ServerMessage};
 use api::watch::{Event, EventType, FilterType, WatchCreateRequest, WatchRequest, WatchResponse};
@@ -20,12 +24,16 @@ use crate::space::TOP;
 /// Why a browser fails to read a file that the user has chosen.
 pub(crate) const FILE_CHANGED: &str = "the file was changed or moved since it was chosen";
 
+/// The leases of a backup by their ids. If they are damaged, its keys can still be read.
+type Leases = api::Result<BTreeMap<i64, GrantedLease>>;
+
 /// A backup that is being read. Its functions throw if it is damaged.
 #[wasm_bindgen]
 pub struct Opening {
     scan: Scan,
     meter: Meter,
     has_checksum: bool,
+    leases: Leases,
 }
 
 #[wasm_bindgen]
@@ -34,8 +42,12 @@ impl Opening {
     #[wasm_bindgen(constructor)]
     pub fn new(file: SyncFile) -> Result<Self, JsError> {
         let backup = Import::open(file.into_source(|_| FILE_CHANGED.into()))?;
+        let leases = match backup.metadata() {
+            Ok(metadata) => Ok(metadata.leases.into_iter().map(|it| (it.id, it)).collect()),
+            Err(why) => Err(Error::Invalid(why.to_string())),
+        };
         let (has_checksum, scan) = (backup.has_hash(), Scan::new(backup)?);
-        Ok(Self { scan, meter: Meter::new("Reading", Output::Page, now()), has_checksum })
+        Ok(Self { scan, meter: Meter::new("Reading", Output::Page, now()), has_checksum, leases })
     }
 
     /// Adds the next bytes of the file. Returns a line of progress, if one is due.
@@ -57,7 +69,7 @@ impl Opening {
             "{size}, with {keys} at revision {revision}, and history from revision {oldest}. \
              {checksum}."
         );
-        Ok(Viewer { catalog, summary })
+        Ok(Viewer { catalog, summary, leases: self.leases })
     }
 }
 
@@ -66,6 +78,7 @@ impl Opening {
 pub struct Viewer {
     catalog: Catalog,
     summary: String,
+    leases: Leases,
 }
 
 #[wasm_bindgen]
@@ -139,7 +152,23 @@ impl Viewer {
                 let (header, next, count) = (read.header, next.unwrap_or_default(), read.count);
                 Ok(RangePartResponse { header, kvs: read.kvs, more: false, count, next }.into())
             }
+            Request::LeaseTimeToLive(asked) if !asked.keys => {
+                Ok(self.time_to_live(asked.id)?.into())
+            }
             _ => Err(Error::Invalid("a backup is read-only".into())),
         }
+    }
+
+    /// The time that a restore would give a lease: up to its deadline, or else its whole TTL.
+    fn time_to_live(&self, id: i64) -> api::Result<LeaseTimeToLiveResponse> {
+        let (ttl, granted_ttl) = match self.leases.as_ref().map_err(Clone::clone)?.get(&id) {
+            None => (-1, 0),
+            Some(lease) if lease.deadline_ms == 0 => (lease.ttl, lease.ttl),
+            Some(lease) => {
+                let left_ms = lease.deadline_ms.checked_sub(js_sys::Date::now() as u64);
+                (left_ms.map_or(-1, |ms| (ms / 1000).cast_signed()), lease.ttl)
+            }
+        };
+        Ok(LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..<_>::default() })
     }
 }

@@ -6,10 +6,18 @@ import { checkOptions, shown } from './options.js';
 /** @import { CallOptions, ExportOptions, KeyValue } from '../index.js' */
 /** @import { Client } from './client.js' */
 
+/** @typedef {KeyValue<Uint8Array>} Pair */
 /** @typedef {{ write(bytes: Uint8Array): unknown, finish(): Uint8Array | Promise<ArrayBuffer> }} Sha256 */
 
 /** The lines of an export are hashed and emitted in chunks of about this many characters. */
 const PIECE_LENGTH = 64 * 1024;
+/** The most keys, and about the most bytes, whose leases are looked up together. */
+export const [GROUP_KEYS, GROUP_BYTES] = [500, 1024 * 1024];
+/**
+ * A field of `lease/timetolive` with several IDs, and of a store's answer with their TTLs. It keeps
+ * a Worker below its limit of subrequests. Other servers ignore it.
+ */
+export const LEASES = 'kvorum_leases';
 
 /**
  * Checks the options of `backup` or `export`, and returns their signal.
@@ -47,7 +55,7 @@ export async function exportOf(etcd, name, hash, options, pageSize) {
   const lines = exported(
     name,
     { ...header, revision: `${listing.revision}` },
-    prepend(first, pairs),
+    withTtls(etcd, prepend(first, pairs), signal),
     hash,
   );
   return streamOf(lines, pairs, signal);
@@ -110,11 +118,57 @@ export function streamOf(pieces, source = pieces, signal) {
 }
 
 /**
+ * Yields each key with the seconds that its lease has left. A key whose lease has ended since the
+ * export began is left out.
+ *
+ * @param {Client} etcd
+ * @param {AsyncIterable<Pair>} pairs
+ * @param {AbortSignal} [signal]
+ */
+async function* withTtls(etcd, pairs, signal) {
+  for await (const group of groupsOf(pairs)) {
+    const ids = [...new Set(group.flatMap(({ lease }) => lease ?? []))];
+    const seconds = ids.length > 0 ? await timesToLive(etcd, ids, signal) : [];
+    const ttls = new Map(ids.map((id, at) => [id, seconds[at]]));
+    for (const pair of group) {
+      const ttl = pair.lease && ttls.get(pair.lease);
+      if (!(Number(ttl) < 0)) yield { pair, ttl };
+    }
+  }
+}
+
+/** @param {AsyncIterable<Pair>} pairs */
+async function* groupsOf(pairs) {
+  /** @type {Pair[]} */
+  let group = [];
+  let bytes = 0;
+  for await (const pair of pairs) {
+    bytes += pair.key.length + pair.value.length;
+    if (group.push(pair) < GROUP_KEYS && bytes < GROUP_BYTES) continue;
+    yield group;
+    [group, bytes] = [[], 0];
+  }
+  yield group;
+}
+
+/**
+ * @param {Client} etcd
+ * @param {string[]} ids
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<string[]>}
+ */
+async function timesToLive(etcd, ids, signal) {
+  const ask = (/** @type {object} */ request) => etcd.call('lease/timetolive', request, { signal });
+  const all = await ask({ ID: ids[0], [LEASES]: ids });
+  return all[LEASES] ?? Promise.all(ids.map(async (ID) => (await ask({ ID })).TTL ?? '0'));
+}
+
+/**
  * The lines of an export, in the format of web/src/data/rules/export.rs.
  *
  * @param {string} cluster
  * @param {{ cluster_id: string, revision: string }} header
- * @param {AsyncIterable<KeyValue<Uint8Array>>} pairs
+ * @param {AsyncIterable<{ pair: Pair, ttl?: string }>} pairs
  * @param {Sha256} hash
  */
 async function* exported(cluster, { cluster_id: id, revision }, pairs, hash) {
@@ -125,13 +179,14 @@ async function* exported(cluster, { cluster_id: id, revision }, pairs, hash) {
   };
   const head = {
     kvorum: 'export',
-    version: 1,
+    version: 2,
     cluster,
     cluster_id: BigInt(id).toString(16),
     revision,
   };
   let [piece, keys] = [`${JSON.stringify(head)}\n`, 0];
-  for await (const { key, value, createRevision, modRevision, version } of pairs) {
+  for await (const { pair, ttl } of pairs) {
+    const { key, value, createRevision, modRevision, version, lease } = pair;
     keys += 1;
     const record = {
       key: toBase64(key),
@@ -139,6 +194,8 @@ async function* exported(cluster, { cluster_id: id, revision }, pairs, hash) {
       create_revision: `${createRevision}`,
       mod_revision: `${modRevision}`,
       version: `${version}`,
+      lease,
+      ttl,
     };
     piece += `${JSON.stringify(record)}\n`;
     if (piece.length < PIECE_LENGTH) continue;

@@ -22,12 +22,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::kv::KeyValue;
 use api::limits::REQUEST_BYTES;
 use kvorum_web::cluster::rules::name;
-use kvorum_web::data::rules::export::{Reader, Writer};
+use kvorum_web::data::rules::export::{Exported, Life, Reader, Writer};
+use kvorum_web::keys::rules::readable;
 use kvorum_web::shared::rules::{bytes, text};
 use text_file::NotText;
 
 /// The beginning of an export.
 const EXPORT_HEAD: &str = r#"{"kvorum":"#;
+
+/// The warning for an export that does not say which keys expire.
+const LACKS_LEASES: &str =
+    "An earlier release has exported it without leases, so no imported key expires.";
 
 /// The keys that a preview shows.
 const SAMPLE_KEYS: usize = 50;
@@ -48,12 +53,20 @@ type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 struct Found {
     format: &'static str,
     pairs: Pairs,
+    /// The keys that are not permanent.
+    lives: BTreeMap<Vec<u8>, Life>,
     warnings: Vec<String>,
 }
 
 impl Found {
     fn new(format: &'static str, pairs: Pairs) -> Self {
-        Self { format, pairs, warnings: Vec::new() }
+        Self { format, pairs, lives: BTreeMap::new(), warnings: Vec::new() }
+    }
+
+    fn set_life(&mut self, key: &[u8], life: Life) {
+        if life != Life::Permanent {
+            self.lives.insert(key.into(), life);
+        }
     }
 
     fn warn(&mut self, warning: String) {
@@ -104,7 +117,7 @@ fn convert(name: &str, file: &[u8], prefix: &str) -> Result<Converted, String> {
         "The last value counts for names that occur again:",
         repeated.iter().map(|key| &**key),
     );
-    let Found { format, warnings, .. } = found;
+    let Found { format, lives, warnings, .. } = found;
     let summary = format!("{name}, read as {format}, has {}.", text::keys(keys.len() as u64));
     let (mut writer, mut sample) = (Writer::default(), String::new());
     let mut lines = writer.head("", "", 0);
@@ -119,7 +132,9 @@ fn convert(name: &str, file: &[u8], prefix: &str) -> Result<Converted, String> {
         } else if index == SAMPLE_KEYS {
             sample += "…\n";
         }
-        lines += &writer.pair(&KeyValue { key: key.into(), value: value.into(), ..<_>::default() });
+        let life = lives.get(&key[prefix.len()..]).copied().unwrap_or_default();
+        let kv = KeyValue { key: key.into(), value: value.into(), ..<_>::default() };
+        lines += &writer.pair(&kv, life);
     }
     lines += &writer.end();
     Ok(Converted { lines, summary: [vec![summary], warnings].concat().join(" "), sample })
@@ -158,17 +173,9 @@ fn read(name: &str, file: &[u8]) -> Result<Found, String> {
     }
     let text = text.map_err(|why| why.to_string())?.replace("\r\n", "\n").replace('\r', "\n");
     let start = text.trim_start();
-    let yaml = || tree::read("YAML", yaml::parse(&text)?, false);
+    let yaml = || read_yaml(&text);
     match suffix.unwrap_or_default() {
-        _ if start.starts_with(EXPORT_HEAD) => {
-            let (mut reader, text) = (Reader::default(), format!("{}\n", start.trim_end()));
-            let pairs = reader.feed(text.as_bytes())?;
-            reader.end()?;
-            Ok(Found::new(
-                "an export",
-                pairs.into_iter().map(|(k, v)| (k.into(), v.into())).collect(),
-            ))
-        }
+        _ if start.starts_with(EXPORT_HEAD) => read_export(start),
         "yaml" | "yml" => yaml(),
         "properties" => properties::read(&text),
         "json" | "jsonl" | "jsonc" => tree::read("JSON", json::parse(&text)?, true),
@@ -186,6 +193,40 @@ fn read(name: &str, file: &[u8]) -> Result<Found, String> {
         }
         _ => yaml(),
     }
+}
+
+fn read_export(text: &str) -> Result<Found, String> {
+    let (mut reader, mut found) = (Reader::default(), Found::new("an export", Pairs::new()));
+    for Exported { key, value, life } in reader.feed(format!("{}\n", text.trim_end()).as_bytes())? {
+        found.set_life(&key, life);
+        found.pairs.push((key.into(), value.into()));
+    }
+    if reader.lacks_leases() {
+        found.warn(LACKS_LEASES.into());
+    }
+    reader.end().map(|_| found)
+}
+
+/// Reads YAML, with the comments in which an export says that a key expires.
+fn read_yaml(text: &str) -> Result<Found, String> {
+    let mut found = tree::read("YAML", yaml::parse(text)?, false)?;
+    let (title, rest) = text.split_once('\n').unwrap_or_default();
+    let is_export = ["# Cluster ", "# Backup "].iter().any(|word| title.starts_with(word))
+        && title.contains(" at revision ");
+    if is_export && !rest.starts_with(readable::LEGEND) {
+        let guess = |(key, value): &(Vec<u8>, Vec<u8>)| (key.clone(), Life::guess(key, value));
+        found.lives.extend(found.pairs.iter().map(guess).filter(|it| it.1 != Life::Permanent));
+        found.warn(LACKS_LEASES.into());
+    }
+    for comment in text.lines().filter_map(|line| line.strip_prefix(readable::EXPIRY)) {
+        // Other files may have such a comment in words of their own.
+        for node in yaml::parse(comment).unwrap_or_default() {
+            if let Some((_, key)) = node.key() {
+                found.set_life(key, node.life());
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Whether a line that is not indented is a name in brackets, and another one an assignment.

@@ -2,14 +2,21 @@
 //!
 //! A key is put only while it has the `mod_revision` that the preview has found. Otherwise the
 //! import stops, and the keys that are left get a new preview.
+//!
+//! Each lease of the file is replaced by a new one with its remaining time.
+
+use std::collections::BTreeMap;
 
 use api::kv::{KeyValue, RangeRequest};
 use api::{Bytes, Error};
+use futures_util::future::try_join_all;
+use kvorum_web::data::rules::export::Life;
 use kvorum_web::keys::rules::kube;
 use kvorum_web::shared::rules::progress::Progress;
 use kvorum_web::shared::rules::text;
 
-use super::batches::{Batches, Entry, Export};
+use super::LACKS_LEASES;
+use super::batches::{Batches, Doubtful, Entry, Export};
 use super::journal::Journal;
 use super::requests::{self, Change, Session, Stop};
 use super::texts::{Names, reason};
@@ -42,6 +49,13 @@ pub(super) struct Plan {
     pub(super) objects: u64,
     /// Whether the journal is that of this import, and not of the one before.
     has_begun: bool,
+    /// The keys that have a lease, or seem to, without its remaining time.
+    doubtful: Names,
+    choice: Doubtful,
+    /// Whether the file does not say which keys expire.
+    lacks_leases: bool,
+    /// The leases that were granted, by their ids in the file.
+    leases: BTreeMap<i64, i64>,
 }
 
 impl Plan {
@@ -50,18 +64,32 @@ impl Plan {
         session: &impl Session,
         export: &impl Export,
         name: String,
+        choice: Doubtful,
     ) -> Result<Self, Stop> {
-        Ok(Self { name, ..Self::default() }.look_up(session, export).await?.0)
+        Ok(Self { name, choice, ..Self::default() }.look_up(session, export).await?.0)
     }
 
-    /// The number of keys in the file.
-    pub(super) fn keys(&self) -> u64 {
-        self.marks.len() as u64
+    /// Says what an export has.
+    pub(super) fn summary(&self) -> String {
+        let keys = text::keys(self.keys() + self.left_out());
+        format!("{}, read as an export, has {keys}.{}", self.name, self.caveat())
     }
 
-    /// Whether the import is known to replace nothing, and to write no object of Kubernetes.
+    /// Whether the import is known to replace nothing, and has no object of Kubernetes and no
+    /// doubtful key.
     pub(super) fn is_harmless(&self) -> bool {
-        self.failure.is_none() && self.overwritten.count == 0 && self.objects == 0
+        self.failure.is_none() && self.overwritten.count + self.objects + self.doubtful.count == 0
+    }
+
+    /// Names the doubtful keys; empty if there are none.
+    pub(super) fn describe_doubtful(&self) -> String {
+        let (keys, names) = (text::keys(self.doubtful.count), self.doubtful.list());
+        let fate = match self.choice {
+            _ if self.doubtful.count == 0 => return String::new(),
+            Doubtful::LeftOut => "left out",
+            Doubtful::Permanent => "made permanent",
+        };
+        format!("{keys} {fate} (like a lock, or with a lease of unknown time): {names}.")
     }
 
     /// Names the keys that would be overwritten. `cluster` describes the cluster.
@@ -119,12 +147,17 @@ impl Plan {
         export: &impl Export,
         journal: &mut Journal,
     ) -> Result<(), Stop> {
-        let (mut batches, mut imported) = (Batches::new(export), self.imported());
+        let (mut batches, mut imported) = (Batches::new(export, self.choice), self.imported());
         while let Some(batch) = batches.next(|index| self.is_left(index)).await? {
             if session.is_canceled() {
                 return Err(Stop::Canceled);
             }
-            let result = self.put_batch(session, &batch, journal).await;
+            let mut result = self.put_batch(session, &batch, journal).await;
+            // A lease that an earlier batch or attempt was granted may have ended since.
+            if result == Err(Stop::Failed(Error::LeaseNotFound)) {
+                self.leases.clear();
+                result = self.put_batch(session, &batch, journal).await;
+            }
             // If the new preview fails, the next check makes it.
             if matches!(result, Err(Stop::Changed { .. }))
                 && let Ok((now, _)) = self.look_up(session, export).await
@@ -141,7 +174,9 @@ impl Plan {
     /// Says how a check and a put have ended.
     pub(super) fn outcome(&self, result: &Result<(), Stop>, journal: &Journal) -> Progress {
         let Err(stop) = result else {
-            return Progress::Done(format!("{} imported.", text::keys(self.keys())));
+            let (keys, doubtful) = (text::keys(self.keys()), self.describe_doubtful());
+            let done = format!("{keys} imported.{} {doubtful}", self.caveat());
+            return Progress::Done(done.trim_end().into());
         };
         let (why, share) = (reason(stop), self.describe_share(self.imported()));
         if self.is_in_doubt(journal) || matches!(stop, Stop::Changed { is_in_doubt: true, .. }) {
@@ -160,12 +195,13 @@ impl Plan {
         session: &impl Session,
         export: &impl Export,
     ) -> Result<(Self, Option<Bytes>), Stop> {
-        let (name, marks) = (self.name.clone(), self.marks.clone());
-        let mut now = Self { name, marks, has_begun: self.has_begun, ..Self::default() };
-        let (mut batches, mut changed) = (Batches::new(export), None);
+        let (name, marks, leases) = (self.name.clone(), self.marks.clone(), self.leases.clone());
+        let (has_begun, choice) = (self.has_begun, self.choice);
+        let mut now = Self { name, marks, has_begun, choice, leases, ..Self::default() };
+        let (mut batches, mut changed) = (Batches::new(export, choice), None);
         while let Some(batch) = batches.next(|index| self.is_left(index)).await? {
             let mut stored = now.read(session, &batch).await?.into_iter();
-            for Entry { index, key, value } in batch {
+            for Entry { index, key, value, .. } in batch {
                 now.objects += u64::from(kube::may_be_object(&key, &value));
                 let mark = stored.next().map_or(Mark::Unread, |stored| now.note(stored));
                 match now.marks.get_mut(index) {
@@ -178,6 +214,7 @@ impl Plan {
                 }
             }
         }
+        (now.doubtful, now.lacks_leases) = (batches.doubtful, batches.lacks_leases);
         Ok((now, changed))
     }
 
@@ -219,9 +256,14 @@ impl Plan {
         batch: &[Entry],
         journal: &mut Journal,
     ) -> Result<(), Stop> {
-        let change = |Entry { index, key, value }: &Entry| match self.marks.get(*index) {
+        self.grant_leases(session, batch).await?;
+        let change = |Entry { index, key, value, life }: &Entry| match self.marks.get(*index) {
             Some(&Mark::Seen(expected)) => {
-                Ok(Change { key: key.clone(), expected, value: Some(value.clone()), lease: 0 })
+                let lease = match life {
+                    Life::Expiring { lease, .. } => self.leases[lease],
+                    Life::Permanent | Life::Doubtful(_) => 0,
+                };
+                Ok(Change { key: key.clone(), expected, value: Some(value.clone()), lease })
             }
             _ => Err(Stop::Changed { key: key.clone(), is_in_doubt: false }),
         };
@@ -234,6 +276,34 @@ impl Plan {
             self.marks[entry.index] = Mark::Imported;
         }
         result
+    }
+
+    /// Grants the leases that a batch lacks. All are asked for at once, because a short one could
+    /// otherwise end before its key is put.
+    async fn grant_leases(&mut self, session: &impl Session, batch: &[Entry]) -> Result<(), Stop> {
+        let lacking = BTreeMap::from_iter(batch.iter().filter_map(|entry| match entry.life {
+            Life::Expiring { lease, ttl } if !self.leases.contains_key(&lease) => {
+                Some((lease, ttl))
+            }
+            _ => None,
+        }));
+        let ids = try_join_all(lacking.values().map(|ttl| requests::grant(session, *ttl))).await?;
+        self.leases.extend(lacking.into_keys().zip(ids));
+        Ok(())
+    }
+
+    /// The number of keys to put.
+    fn keys(&self) -> u64 {
+        self.marks.len() as u64
+    }
+
+    fn left_out(&self) -> u64 {
+        if self.choice == Doubtful::LeftOut { self.doubtful.count } else { 0 }
+    }
+
+    /// A sentence to append if the file does not say which keys expire.
+    fn caveat(&self) -> String {
+        if self.lacks_leases { format!(" {LACKS_LEASES}") } else { String::new() }
     }
 
     fn is_left(&self, index: usize) -> bool {

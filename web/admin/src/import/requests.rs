@@ -5,6 +5,7 @@ use api::kv::{
     Compare, CompareResult, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RequestOp,
     ResponseOp, TargetUnion, TxnRequest, TxnResponse,
 };
+use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::limits::TXN_OPS;
 use api::{Bytes, Code, Error};
 
@@ -14,6 +15,8 @@ const ATTEMPTS: u32 = 5;
 /// The cluster, and the user who waits for it.
 pub(super) trait Session {
     async fn txn(&self, txn: TxnRequest) -> api::Result<TxnResponse>;
+
+    async fn grant(&self, grant: LeaseGrantRequest) -> api::Result<LeaseGrantResponse>;
 
     /// Waits before another attempt.
     async fn pause(&self);
@@ -105,8 +108,15 @@ pub(super) async fn write(
         success: changes.iter().map(Change::op).collect(),
         failure: Vec::new(),
     };
-    let answer = send(session, txn, is_in_doubt).await?;
+    let answer = send(session, || session.txn(txn.clone()), is_in_doubt).await?;
     Ok(answer.succeeded.then_some(answer.header.revision))
+}
+
+/// Grants a lease, and returns its id. One whose answer is lost has no keys, and just expires.
+pub(super) async fn grant(session: &impl Session, ttl: i64) -> Result<i64, Stop> {
+    let request =
+        LeaseGrantRequest { ends_with_keys: true, ..LeaseGrantRequest::new(0, ttl.max(1)) };
+    Ok(send(session, || session.grant(request), &mut false).await?.id)
 }
 
 /// Reads the keys of changes, and compares them with these.
@@ -129,7 +139,7 @@ pub(super) async fn read(
         count = count.min(requests.len() - stored.len());
         let part = requests[stored.len()..][..count].iter().cloned();
         let txn = TxnRequest { success: part.map(RequestOp::Range).collect(), ..<_>::default() };
-        let answer = match send(session, txn, &mut false).await {
+        let answer = match send(session, || session.txn(txn.clone()), &mut false).await {
             // The response is too large for one message, so retry with fewer keys.
             Err(Stop::Failed(Error::Invalid(_))) if count > 1 => {
                 count = count.div_ceil(4);
@@ -150,15 +160,15 @@ pub(super) async fn read(
     Ok((stored, revision))
 }
 
-async fn send(
+async fn send<T, F: Future<Output = api::Result<T>>>(
     session: &impl Session,
-    txn: TxnRequest,
+    request: impl Fn() -> F,
     is_in_doubt: &mut bool,
-) -> Result<TxnResponse, Stop> {
+) -> Result<T, Stop> {
     let mut attempts = 0;
     while !session.is_canceled() {
         attempts += 1;
-        let answer = session.txn(txn.clone()).await;
+        let answer = request().await;
         let is_lost = answer.as_ref().is_err_and(|error| error.code() == Code::Unavailable);
         *is_in_doubt |= is_lost;
         if !is_lost || attempts == ATTEMPTS {

@@ -6,13 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::kv::{
     DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RequestOp, TxnRequest, TxnResponse,
 };
+use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::limits::TXN_OPS;
 use api::{Bytes, Error};
 use futures_util::FutureExt as _;
+use kvorum_web::data::rules::export::{Life, Writer};
+use kvorum_web::keys::rules::readable;
 use kvorum_web::shared::rules::progress::Progress;
-use mvcc::Store;
+use mvcc::{Budget, Store, WriteTxn};
 
-use super::batches::Export;
+use super::batches::{Doubtful, Export};
 use super::convert;
 use super::journal::Journal;
 use super::plan::Plan;
@@ -39,6 +42,7 @@ struct World {
     random: Cell<u64>,
     faults: Cell<Faults>,
     key_count: u64,
+    last_lease: Cell<i64>,
     /// The keys that the page has looked up, each with its `mod_revision`.
     looked_up: RefCell<BTreeSet<(Bytes, i64)>>,
     /// The keys that were looked up before the user's last confirmation.
@@ -66,6 +70,7 @@ impl World {
             random: Cell::new(seed),
             faults: Cell::default(),
             key_count,
+            last_lease: Cell::default(),
             looked_up: RefCell::default(),
             previewed: RefCell::default(),
             without_import: RefCell::default(),
@@ -128,12 +133,35 @@ impl World {
     }
 
     fn file(&self) -> String {
-        let lines = (0..self.key_count).map(|number| format!("k{number:03}={IMPORTED}\n"));
-        convert("a.env", lines.collect::<String>().as_bytes(), "").unwrap().lines
+        // Two of three keys expire.
+        let line = |number: u64| {
+            let kv = KeyValue { key: key(number), value: IMPORTED.into(), ..<_>::default() };
+            readable::entry(&kv, Life::new((number % 3).cast_signed(), Some(60)))
+        };
+        let lines: String = (0..self.key_count).map(line).collect();
+        convert("a.yaml", lines.as_bytes(), "").unwrap().lines
     }
 
     fn preview(&self) -> Plan {
-        run(Plan::new(self, &self.file(), "a.env".into())).unwrap()
+        run(Plan::new(self, &self.file(), "a.yaml".into(), Doubtful::LeftOut)).unwrap()
+    }
+
+    /// Each key with the TTL of its lease.
+    fn ttls(&self) -> Vec<(Bytes, Option<i64>)> {
+        let all = RangeRequest { key: "\0".into(), range_end: "\0".into(), ..<_>::default() };
+        let store = self.store.borrow();
+        store
+            .range(&all)
+            .unwrap()
+            .kvs
+            .into_iter()
+            .map(|kv| (kv.key, store.lease(kv.lease)))
+            .collect()
+    }
+
+    fn end_lease(&self, id: i64) {
+        let (mut revoke, mut store) = (WriteTxn::revoke(id), self.store.borrow_mut());
+        while let Ok(None) = revoke.step(&mut store, &mut Budget::new(100)) {}
     }
 
     fn confirm(&self, plan: &mut Plan, journal: &mut Journal) -> Progress {
@@ -160,6 +188,40 @@ impl Session for World {
             drop(self.apply(&txn));
         }
         Err(Error::TimeoutConnectionLost)
+    }
+
+    async fn grant(&self, grant: LeaseGrantRequest) -> api::Result<LeaseGrantResponse> {
+        self.last_lease.set(self.last_lease.get() + 1);
+        let granted = self
+            .store
+            .borrow_mut()
+            .grant(&LeaseGrantRequest::new(self.last_lease.get(), grant.ttl));
+        if self.below(100) < self.faults.get().loss {
+            Err(Error::TimeoutConnectionLost)
+        } else {
+            granted
+        }
+    }
+
+    async fn pause(&self) {}
+
+    fn is_canceled(&self) -> bool {
+        false
+    }
+
+    fn show(&self, _: String) {}
+}
+
+/// The store of a world, for files with other keys than its own.
+struct Unchecked<'a>(&'a World);
+
+impl Session for Unchecked<'_> {
+    async fn txn(&self, txn: TxnRequest) -> api::Result<TxnResponse> {
+        self.0.store.borrow_mut().txn(&txn)
+    }
+
+    async fn grant(&self, grant: LeaseGrantRequest) -> api::Result<LeaseGrantResponse> {
+        self.0.grant(grant).await
     }
 
     async fn pause(&self) {}
@@ -243,6 +305,74 @@ fn an_import_and_its_undo_replace_no_change_of_another_client() {
         }
     }
     assert_eq!(kinds.len(), 6, "each action must be done, refused and unknown: {kinds:?}");
+}
+
+const LOCK: &str = "nightly/694d7a3c5e1b2f05";
+/// The keys `color`, `login` and [`LOCK`], as 0.6.0 has exported them.
+const EXPORT_OF_0_6: &str = include_str!("export-0.6.jsonl");
+
+/// A permanent key, one with a ttl, a lock and a store's presence, as an export and as YAML.
+fn exports() -> [String; 2] {
+    let mut writer = Writer::default();
+    let mut lines = writer.head("c", "1", 5);
+    let mut yaml = format!("# Cluster c (1) at revision 5\n{}", readable::LEGEND);
+    for (key, lease, ttl) in [
+        ("color", 0, 0),
+        ("login", 7, 57),
+        (LOCK, 0x694d_7a3c_5e1b_2f05, 9),
+        ("online", i64::from_be_bytes(*b"presence"), 86_000),
+    ] {
+        let (kv, life) =
+            (KeyValue { key: key.into(), ..<_>::default() }, Life::new(lease, Some(ttl)));
+        lines += &writer.pair(&kv, life);
+        yaml += &readable::entry(&kv, life);
+    }
+    [lines + &writer.end(), yaml]
+}
+
+#[test]
+fn no_file_makes_a_key_permanent_that_is_known_to_expire() {
+    let converted = |file: &str| convert("a", file.as_bytes(), "").unwrap().lines;
+    let [lines, yaml] = exports();
+    let old_yaml = format!("# Cluster c (1) at revision 5\ncolor: a\nlogin: b\n{LOCK}: ''\n");
+    let etcdctl = r#"{"header":{"cluster_id":1,"revision":5},
+        "kvs":[{"key":"Y29sb3I="},{"key":"bG9naW4=","lease":7587}]}"#;
+    let all = [("color", None), ("login", Some(57)), (LOCK, Some(9)), ("online", Some(15))];
+    let old = [("color", None), ("login", None), (LOCK, None)];
+    for (entrance, file, choice, keys, words) in [
+        ("an export", lines.clone(), Doubtful::LeftOut, &all[..], "4 keys imported."),
+        ("a dropped export", converted(&lines), Doubtful::LeftOut, &all[..], "4 keys imported."),
+        ("YAML", converted(&yaml), Doubtful::LeftOut, &all[..], "4 keys imported."),
+        ("0.6.0", EXPORT_OF_0_6.into(), Doubtful::LeftOut, &old[..2], "expires. 1 key left out"),
+        ("0.6.0, dropped", converted(EXPORT_OF_0_6), Doubtful::LeftOut, &old[..2], LOCK),
+        ("0.6.0, YAML", converted(&old_yaml), Doubtful::LeftOut, &old[..2], LOCK),
+        ("0.6.0, all keys", EXPORT_OF_0_6.into(), Doubtful::Permanent, &old[..], "made permanent"),
+        ("etcdctl", converted(etcdctl), Doubtful::LeftOut, &old[..1], "1 key left out"),
+    ] {
+        let (world, mut journal) = (World::new(0, 0), Journal::default());
+        let mut plan = run(Plan::new(&Unchecked(&world), &file, "a".into(), choice)).unwrap();
+        assert_eq!(plan.is_harmless(), keys == all, "{entrance}");
+        let result = run(plan.put(&Unchecked(&world), &file, &mut journal));
+        let Progress::Done(outcome) = plan.outcome(&result, &journal) else { panic!("{result:?}") };
+        assert!(outcome.contains(words), "{entrance}: {outcome}");
+        let keys = Vec::from_iter(keys.iter().map(|&(key, ttl)| (Bytes::from(key), ttl)));
+        assert_eq!(world.ttls(), keys, "{entrance}");
+    }
+}
+
+#[test]
+fn keys_share_their_lease_again_unless_it_has_ended_during_the_import() {
+    let (world, mut journal) = (World::new(0, 2 * TXN_OPS as u64), Journal::default());
+    let mut plan = world.preview();
+    // This stops the import before its second transaction.
+    world.put_as_other(key(world.key_count - 1));
+    world.previewed.replace(world.looked_up.borrow().clone());
+    assert!(run(plan.put(&world, &world.file(), &mut journal)).is_err());
+    assert_eq!(world.last_lease.get(), 2);
+    world.end_lease(1);
+    assert!(matches!(world.confirm(&mut plan, &mut journal), Progress::Done(_)));
+    assert_eq!(world.last_lease.get(), 4);
+    assert!(world.ttls().contains(&(key(world.key_count - 3), Some(60))));
 }
 
 #[test]

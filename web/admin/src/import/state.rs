@@ -19,6 +19,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use api::kv::{TxnRequest, TxnResponse};
+use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use kvorum_web::parts::{read_file, restore_focus_after_render, sleep};
 use kvorum_web::shared::rules::progress::Progress;
 use kvorum_web::shared::rules::text;
@@ -26,7 +27,7 @@ use leptos::prelude::*;
 use wasm_bindgen::prelude::*;
 use web_sys::File;
 
-use super::batches::Export;
+use super::batches::{Doubtful, Export};
 use super::journal::Journal;
 use super::plan::Plan;
 use super::requests::{Session, Stop};
@@ -81,6 +82,8 @@ pub(super) struct Preview {
     pub(super) sample: String,
     /// A sentence about the keys that would be overwritten.
     pub(super) overwritten: String,
+    /// A sentence about the keys whose lease the file lacks, if there are any.
+    pub(super) doubtful: String,
     /// The number of values that are objects of Kubernetes.
     pub(super) objects: u64,
 }
@@ -111,6 +114,7 @@ pub(super) struct Import {
     pub(super) journal: RwSignal<Journal>,
     /// The text that is put before each key.
     pub(super) prefix: RwSignal<String>,
+    pub(super) doubtful: RwSignal<Doubtful>,
 }
 
 impl Stage {
@@ -136,6 +140,7 @@ impl Import {
             progress: RwSignal::default(),
             journal: RwSignal::default(),
             prefix: RwSignal::default(),
+            doubtful: RwSignal::default(),
         }
     }
 
@@ -143,6 +148,7 @@ impl Import {
     pub(super) fn choose(self, file: File, is_dropped: bool) {
         if !self.is_writing() {
             self.prefix.set(String::new());
+            self.doubtful.set(Doubtful::LeftOut);
             self.read(file, None, !is_dropped);
         }
     }
@@ -152,6 +158,17 @@ impl Import {
         if let Some(shown) = shown.filter(|_| !self.is_writing()) {
             self.prefix.set(prefix);
             self.read(shown.file.clone(), Some(shown), false);
+        }
+    }
+
+    pub(super) fn set_doubtful(self, choice: Doubtful) {
+        let shown = self.stage.with_untracked(|stage| stage.preview().cloned());
+        if let Some(shown) = shown.filter(|_| !self.is_writing()) {
+            self.doubtful.set(choice);
+            // A file with doubtful keys is not harmless, so its import does not start.
+            let is_as_it_is =
+                matches!(shown.export, Content::File(_)) && self.prefix.read_untracked().is_empty();
+            self.read(shown.file.clone(), Some(shown), is_as_it_is);
         }
     }
 
@@ -253,15 +270,14 @@ impl Import {
             let Converted { lines, summary, sample } = converted.map_err(Stop::Refused)?;
             (Content::Converted(Rc::new(lines)), Some(summary), sample)
         };
-        let plan = Plan::new(task, &export, file.name()).await?;
+        let plan = Plan::new(task, &export, file.name(), self.doubtful.get_untracked()).await?;
         if matches!(export, Content::File(_)) {
             self.require_permission(&plan)?;
         }
-        let summary = summary.unwrap_or_else(|| {
-            format!("{}, read as an export, has {}.", file.name(), text::keys(plan.keys()))
-        });
+        let (summary, doubtful) =
+            (summary.unwrap_or_else(|| plan.summary()), plan.describe_doubtful());
         let (overwritten, objects) = (self.describe_overwritten(&plan), plan.objects);
-        Ok((Preview { file, export, summary, sample, overwritten, objects }, plan))
+        Ok((Preview { file, export, summary, sample, overwritten, doubtful, objects }, plan))
     }
 
     fn show(self, preview: Preview, plan: Plan, outcome: Progress) {
@@ -330,6 +346,10 @@ impl Export for Content {
 impl Session for Task {
     async fn txn(&self, txn: TxnRequest) -> api::Result<TxnResponse> {
         self.import.page.call(txn).await
+    }
+
+    async fn grant(&self, grant: LeaseGrantRequest) -> api::Result<LeaseGrantResponse> {
+        self.import.page.call(grant).await
     }
 
     async fn pause(&self) {

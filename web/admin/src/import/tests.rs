@@ -1,6 +1,5 @@
 //! Tests of the files that people import.
 
-use kvorum_web::keys::rules::readable;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -179,18 +178,22 @@ proptest! {
             troublesome(),
             1..4,
         ),
+        expiring in 0..4_usize,
     ) {
         let pairs: Pairs = keys.into_iter().collect();
         let mut writer = Writer::default();
         let (mut lines, mut yaml) = (writer.head("c", "1", 2), "# Cluster c (1)\n".to_owned());
-        for (key, value) in pairs.clone() {
+        let mut lives = BTreeMap::new();
+        for (index, (key, value)) in pairs.clone().into_iter().enumerate() {
+            let life = Life::new(if index == expiring { 7 } else { 0 }, Some(57));
+            lives.extend((index == expiring).then(|| (key.clone(), life)));
             let kv = KeyValue { key: key.into(), value: value.into(), ..<_>::default() };
-            lines += &writer.pair(&kv);
-            yaml += &readable::entry(&kv);
+            lines += &writer.pair(&kv, life);
+            yaml += &readable::entry(&kv, life);
         }
         for (name, file) in [("a.jsonl", lines + &writer.end()), ("a.yaml", yaml)] {
-            let found = read(name, file.as_bytes()).map(|found| (found.pairs, found.warnings));
-            prop_assert_eq!(found, Ok((pairs.clone(), Vec::new())), "{}", file);
+            let found = read(name, file.as_bytes()).map(|it| (it.pairs, it.lives, it.warnings));
+            prop_assert_eq!(found, Ok((pairs.clone(), lives.clone(), Vec::new())), "{}", file);
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use kvorum_web::data::rules::export::Life;
 use kvorum_web::shared::rules::bytes;
 
 use super::{Found, Pairs, quoted};
@@ -12,9 +13,9 @@ use super::{Found, Pairs, quoted};
 /// The names of a pair's key, the better one first.
 const KEY_NAMES: [&str; 2] = ["key", "name"];
 
-/// The fields that only etcd gives a pair, and all that it does.
+/// The fields that only etcd gives a pair, and all that it or an export does.
 const REVISIONS: [&str; 2] = ["mod_revision", "create_revision"];
-const OF_ETCD: [&str; 4] = ["mod_revision", "create_revision", "version", "lease"];
+const OF_ETCD: [&str; 5] = ["mod_revision", "create_revision", "version", "lease", "ttl"];
 
 /// The fields of what `etcdctl get -w json` prints.
 const ANSWER_FIELDS: [&str; 4] = ["header", "kvs", "more", "count"];
@@ -46,8 +47,16 @@ impl Node {
     }
 
     /// The name and the text of the field that is the key, if this is a pair.
-    fn key(&self) -> Option<(&'static str, &[u8])> {
+    pub(super) fn key(&self) -> Option<(&'static str, &[u8])> {
         KEY_NAMES.into_iter().find_map(|name| Some((name, self.field(name)?.text()?)))
+    }
+
+    /// How long the key of this pair lasts.
+    pub(super) fn life(&self) -> Life {
+        let text = |name| std::str::from_utf8(self.field(name)?.text()?).ok();
+        let ttl = text("ttl").and_then(|ttl| ttl.parse().ok());
+        // With --hex, or after a program that rounds large numbers, the id is not an integer.
+        text("lease").map_or(Life::Permanent, |id| Life::new(id.parse().unwrap_or(-1), ttl))
     }
 
     fn has_revision(&self) -> bool {
@@ -131,6 +140,7 @@ fn read_pairs(list: &[Node], is_answer: bool, found: &mut Found) -> Result<(), S
     if is_answer || list.iter().all(Node::has_revision) {
         (found.format, pairs) = ("the output of etcdctl", decoded?);
         known.extend(OF_ETCD);
+        list.iter().zip(&pairs).for_each(|(item, (key, _))| found.set_life(key, item.life()));
     } else if list
         .iter()
         .all(|item| item.field("flags").and_then(Node::text).is_some_and(is_number))

@@ -10,6 +10,7 @@ use leptos::tachys::view::any_view::AnyViewState;
 use wasm_bindgen::prelude::*;
 use web_sys::{File, HtmlElement};
 
+use super::batches::Doubtful;
 use super::state::{Import, Preview, Row, Stage};
 use crate::page::{Host, PageHandle};
 
@@ -91,6 +92,11 @@ fn PreviewBox(import: Import) -> impl IntoView {
     let part =
         move |select: fn(&Preview) -> &String| move || stage.read().preview().map(select).cloned();
     let sample = part(|preview| &preview.sample);
+    let doubtful = part(|preview| &preview.doubtful);
+    let choose = move |event: leptos::ev::Event| {
+        let is_checked = event_target_checked(&event);
+        import.set_doubtful(if is_checked { Doubtful::Permanent } else { Doubtful::LeftOut });
+    };
     let is_busy = move || (!matches!(*stage.read(), Stage::Previewed(..))).to_string();
     let objects = Memo::new(move |_| stage.read().preview().map_or(0, |preview| preview.objects));
     let warning = move || {
@@ -112,6 +118,15 @@ fn PreviewBox(import: Import) -> impl IntoView {
                 {sample}
             </pre>
             <p role="status" data-field="overwritten">{part(|preview| &preview.overwritten)}</p>
+            <Show when=move || doubtful().is_some_and(|text| !text.is_empty())>
+                <p role="status" data-field="doubtful">{doubtful}</p>
+                <label class="check">
+                    <input type="checkbox" disabled=move || stage.read().is_writing()
+                        prop:checked=move || import.doubtful.get() == Doubtful::Permanent
+                        on:change=choose/>
+                    <span>"Put these keys too, without a lease"</span>
+                </label>
+            </Show>
             {warning}
             <div class="actions">
                 <label class="deed-name">

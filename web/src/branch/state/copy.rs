@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use api::history::{ArchiveRangeRequest, GrantedLease};
 use api::kv::{KeyValue, RangeRequest};
-use api::lease::LeaseTimeToLiveRequest;
 use api::session::Response;
 use api::{Error, Message as _, Result};
 use client::Timeouts;
@@ -12,6 +11,7 @@ use leptos::prelude::*;
 
 use crate::branch::rules::branch::{self, BYTES_MAX};
 use crate::keys::rules::scope::Scope;
+use crate::keys::state::leases;
 use crate::page::state::connection::{Connection, TIMEOUTS};
 use crate::page::state::pager::RangePager;
 use crate::shared::rules::progress::Progress;
@@ -19,11 +19,9 @@ use crate::shared::rules::text;
 
 /// The server may have to load the whole archive before it answers.
 const ARCHIVE_TIMEOUTS: Timeouts = Timeouts { total: 10 * 60 * 1000, ..TIMEOUTS };
-/// The maximum number of leases whose TTL is read. The TTL is only displayed, because a branch's
-/// leases never expire.
-const TTL_READS_MAX: usize = 100;
-/// The TTL for leases beyond that limit, for those that have expired since the copied revision,
-/// and for those that come with a key that is taken from the cluster later.
+/// The TTL for leases that cannot be read, for those that have expired since the copied revision,
+/// and for those that come with a key that is taken from the cluster later. A branch's leases never
+/// expire, but an export carries their TTLs.
 pub(super) const DEFAULT_TTL: i64 = 60;
 
 /// The keys that were read so far.
@@ -110,16 +108,10 @@ impl KeyCopy {
     pub(crate) async fn into_backup(self) -> Vec<u8> {
         let mut ids = BTreeSet::new();
         ids.extend(self.pairs.iter().map(|pair| pair.lease));
-        let lease = |id| (id != 0).then_some(GrantedLease::new(id, DEFAULT_TTL));
-        let mut leases: Vec<GrantedLease> = ids.into_iter().filter_map(lease).collect();
-        for lease in leases.iter_mut().take(TTL_READS_MAX) {
-            let request = LeaseTimeToLiveRequest { id: lease.id, keys: false }.into();
-            match self.origin.request(&request).await.result {
-                Ok(Response::LeaseTimeToLive(left)) if left.ttl > 0 => lease.ttl = left.ttl,
-                Ok(_) => {}
-                Err(_) => break,
-            }
-        }
+        let ttls = leases::times_to_live(self.origin, &self.pairs).await.unwrap_or_default();
+        let ttl = |id| ttls.get(&id).copied().filter(|ttl| *ttl > 0).unwrap_or(DEFAULT_TTL);
+        let lease = |id| (id != 0).then(|| GrantedLease::new(id, ttl(id)));
+        let leases = ids.into_iter().filter_map(lease).collect();
         branch::backup(self.pairs, self.revision, leases)
     }
 }

@@ -5,9 +5,10 @@ use api::kv::RangeRequest;
 use leptos::prelude::*;
 
 use crate::browser::files::Download;
-use crate::data::rules::export::Writer;
+use crate::data::rules::export::{Life, Writer};
 use crate::keys::rules::readable;
 use crate::keys::rules::scope::Scope;
+use crate::keys::state::leases;
 use crate::page::state::connection::Connection;
 use crate::page::state::pager::RangePager;
 use crate::shared::rules::progress::Progress;
@@ -44,6 +45,7 @@ impl Export {
         };
         let (mut writer, download) = (Writer::default(), Download::new());
         let (readable, mut keys) = (self.readable.get_untracked(), 0);
+        let mut ended = 0;
         let scope = Scope { prefix: self.prefix.get_untracked(), ..Scope::default() };
         let range = RangeRequest { keys_only: false, ..scope.range(0) };
         let (mut pager, mut revision) = (RangePager::new(source, range), 0);
@@ -52,15 +54,26 @@ impl Export {
                 revision = part.header.revision;
                 download.push(&match readable {
                     true => format!(
-                        "# {} at revision {revision}\n",
-                        bytes::with_signs(title.as_bytes())
+                        "# {} at revision {revision}\n{}",
+                        bytes::with_signs(title.as_bytes()),
+                        readable::LEGEND
                     ),
                     false => writer.head(&cluster, &id, revision),
                 })?;
             }
-            let line = |kv| if readable { readable::entry(kv) } else { writer.pair(kv) };
-            download.push(&part.kvs.iter().map(line).collect::<String>())?;
-            keys += part.kvs.len() as u64;
+            let ttls = leases::times_to_live(source, &part.kvs).await;
+            let (ttls, mut lines) = (ttls.map_err(|error| error_text(&error))?, String::new());
+            for kv in &part.kvs {
+                let ttl = ttls.get(&kv.lease).copied();
+                if ttl.is_some_and(i64::is_negative) {
+                    ended += 1;
+                    continue;
+                }
+                let life = Life::new(kv.lease, ttl);
+                lines += &if readable { readable::entry(kv, life) } else { writer.pair(kv, life) };
+                keys += 1;
+            }
+            download.push(&lines)?;
             let text = format!("{keys} of {} keys read.", part.count);
             self.progress.set(Progress::Busy(text));
         }
@@ -70,7 +83,11 @@ impl Export {
         let kind = if readable { "yaml" } else { "jsonl" };
         let name = format!("kvorum-{cluster}-{revision}.{kind}");
         download.save(&name)?;
-        Ok(format!("{} at revision {revision} saved as {name}.", text::keys(keys)))
+        let saved = format!("{} at revision {revision} saved as {name}.", text::keys(keys));
+        Ok(match ended {
+            0 => saved,
+            _ => format!("{saved} {} left out, whose lease has ended.", text::keys(ended)),
+        })
     }
 }
 

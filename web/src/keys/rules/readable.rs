@@ -4,18 +4,34 @@ use api::kv::KeyValue;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::data::rules::export::Life;
+
+/// The second line of a file. Those of releases that did not mark keys lack it.
+pub const LEGEND: &str = "# A key expires only if a comment says so, with a ttl in seconds.\n";
+
+/// The beginning of the comment before a key that expires. The rest of its line is a YAML map.
+pub const EXPIRY: &str = "# Expires: ";
+
 /// YAML wants a question mark before a key of more than 1024 characters.
 const IMPLICIT_KEY_BYTES: usize = 1000;
 
 /// A key and its value, as an entry of a YAML map.
-pub fn entry(kv: &KeyValue) -> String {
+pub fn entry(kv: &KeyValue, life: Life) -> String {
     let value = match std::str::from_utf8(&kv.value) {
         Ok(text) if fits_block_scalar(text) => block_scalar(text),
         _ => scalar(&kv.value),
     };
-    match scalar(&kv.key) {
-        key if key.len() > IMPLICIT_KEY_BYTES => format!("? {key}\n: {value}\n"),
-        key => format!("{key}: {value}\n"),
+    let key = scalar(&kv.key);
+    let comment = match life {
+        Life::Permanent => String::new(),
+        Life::Expiring { lease, ttl } => {
+            format!("{EXPIRY}{{ttl: {ttl}, lease: {lease}, key: {key}}}\n")
+        }
+        Life::Doubtful(lease) => format!("{EXPIRY}{{lease: {lease}, key: {key}}}\n"),
+    };
+    match key.len() > IMPLICIT_KEY_BYTES {
+        true => format!("{comment}? {key}\n: {value}\n"),
+        false => format!("{comment}{key}: {value}\n"),
     }
 }
 
@@ -63,7 +79,8 @@ mod tests {
     use super::*;
 
     fn written(key: &'static [u8], value: &'static [u8]) -> String {
-        entry(&KeyValue { key: key.into(), value: value.into(), ..KeyValue::default() })
+        let kv = KeyValue { key: key.into(), value: value.into(), ..KeyValue::default() };
+        entry(&kv, Life::Permanent)
     }
 
     #[test]

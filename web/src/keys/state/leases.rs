@@ -1,5 +1,8 @@
 //! The leases of the cluster, with their remaining TTLs.
 
+use std::collections::BTreeMap;
+
+use api::kv::KeyValue;
 use api::lease::{
     LeaseGrantRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
@@ -12,9 +15,11 @@ use crate::browser::time;
 use crate::keys::state::editor::POLL_MS;
 use crate::keys::state::report::Report;
 use crate::page::rules::outcome::Outcome;
-use crate::page::state::connection::{Connection, unexpected_response};
+use crate::page::state::connection::{Connection, TIMEOUTS, unexpected_response};
 
 const SHOWN_MAX: usize = 50;
+/// The most leases that are read at once.
+const READS_MAX: usize = 100;
 
 pub(crate) type Lease = LeaseTimeToLiveResponse;
 
@@ -112,6 +117,30 @@ async fn read_all(connection: Connection) -> Result<(Vec<Lease>, usize), Error> 
         leases.extend(Some(read(connection, lease.id, true).await?).filter(|lease| lease.ttl >= 0));
     }
     Ok((leases, list.leases.len()))
+}
+
+/// Reads the remaining TTL of each lease of these keys, which is negative once it has ended.
+pub(crate) async fn times_to_live(
+    connection: Connection,
+    pairs: &[KeyValue],
+) -> Result<BTreeMap<i64, i64>, Error> {
+    let (mut ttls, mut reads) = (BTreeMap::new(), Vec::new());
+    for (index, &KeyValue { lease: id, .. }) in pairs.iter().enumerate() {
+        if id != 0 && !ttls.contains_key(&id) && reads.iter().all(|(other, _)| *other != id) {
+            let request = LeaseTimeToLiveRequest { id, keys: false }.into();
+            reads.push((id, connection.begin_request(&request, TIMEOUTS)));
+        }
+        if reads.len() < READS_MAX && index + 1 < pairs.len() {
+            continue;
+        }
+        for (id, read) in std::mem::take(&mut reads) {
+            let Response::LeaseTimeToLive(lease) = read.await.result? else {
+                return Err(unexpected_response());
+            };
+            ttls.insert(id, lease.ttl);
+        }
+    }
+    Ok(ttls)
 }
 
 /// Reads the remaining TTL of a lease, which is negative once it has ended.

@@ -384,6 +384,15 @@ impl Connection {
     }
 
     pub(crate) async fn request_within(self, request: &Request, timeouts: Timeouts) -> Answer {
+        self.begin_request(request, timeouts).await
+    }
+
+    /// Sends a request at once, so that several can be on their way.
+    pub(crate) fn begin_request(
+        self,
+        request: &Request,
+        timeouts: Timeouts,
+    ) -> impl Future<Output = Answer> + use<> {
         let slot = Rc::new(Cell::new(None));
         let answered = Promise::new(&mut |resolve, _| {
             let slot = slot.clone();
@@ -393,9 +402,11 @@ impl Connection {
                 let _ = resolve.call0(&JsValue::UNDEFINED);
             });
         });
-        // The promise is never rejected.
-        let _ = JsFuture::from(answered).await;
-        slot.take().expect("the answer is stored before the promise resolves")
+        async move {
+            // The promise is never rejected.
+            let _ = JsFuture::from(answered).await;
+            slot.take().expect("the answer is stored before the promise resolves")
+        }
     }
 
     /// Cancels a call. Its callback is dropped.
