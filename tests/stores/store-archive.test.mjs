@@ -51,10 +51,11 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   }
   const before = await now();
   await restore('b', { at: 2 });
-  assert.deepEqual(await restore('b', { at: 4 }), { revision: 4 });
-  await b.put('k', 'new 5');
+  assert.deepEqual(await restore('b', { at: 4 }), { revision: 9 });
+  assert.equal(await value(b), 'old 4');
+  await b.put('k', 'new 10');
   for (const [options, expected] of [
-    [{ at: 5 }, 'new 5'],
+    [{ at: 10 }, 'new 10'],
     [{ time: before }, 'old 4'],
     [{ during: before }, 'old 5'],
     [{ at: 3, during: before }, 'old 3'],
@@ -62,7 +63,7 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
     await restore('b', options);
     assert.equal(await value(b), expected);
   }
-  await assert.rejects(restore('b', { at: 6 }), /ends at revision/);
+  await assert.rejects(restore('b', { at: 600 }), /ends at revision/);
   await assert.rejects(restore('b', { during: 1 }), /does not reach back/);
 
   // A put begins a history, but a restore does not take an empty one unasked.
@@ -70,7 +71,7 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   await b.put('k', 'stray');
   await b.delete('k');
   await assert.rejects(restore('b'), /has no keys at its newest moment, revision 3/);
-  assert.deepEqual(await restore('b', { time: await now() }), { revision: 3 });
+  assert.deepEqual(await restore('b', { time: await now() }), { revision: 5 });
   await restore('b', { during: before });
   assert.equal(await value(b), 'old 5');
 
@@ -157,9 +158,9 @@ scene(
     await stores.act('restoreArchive', 'a', { at: 4, during });
     assert.equal(await value(a), 'deleted 4');
     // This revision is not uploaded yet.
-    await a.put('k', 'newest 5');
-    await stores.client('copy').restoreArchive({ from: 'a', at: 5 });
-    assert.equal(await value(stores.client('copy')), 'newest 5');
+    const { revision } = await a.put('k', 'newest');
+    await stores.client('copy').restoreArchive({ from: 'a', at: revision });
+    assert.equal(await value(stores.client('copy')), 'newest');
   },
 );
 
@@ -174,7 +175,7 @@ scene('a store with users is archived, and its past stays protected', async (sta
   await a.call('auth/user/grant', { user: 'root', role: 'root' });
   await a.call('auth/enable');
   await stores.act('asRoot', 'a', 'delete', 'k');
-  assert.deepEqual(await a.restoreArchive({ at: 2 }), { revision: 2 });
+  assert.deepEqual(await a.restoreArchive({ at: 2 }), { revision: 5 });
   await assert.rejects(a.get('k'), /user name is empty/);
   assert.equal((await stores.act('asRoot', 'a', 'get', 'k')).kvs[0].value, 'protected');
   const copy = stores.client('copy');

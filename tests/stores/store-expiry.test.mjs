@@ -78,9 +78,12 @@ scene('a restore revives no key whose ttl has passed, and etcd reads the backup'
   await stores.act('restore', 'early', first);
   const second = await stores.act('backup', 'early');
   await passTtl(stores);
-  for (const file of [first, second]) {
+  for (const [file, revision] of [
+    [first, 5],
+    [second, 8],
+  ]) {
     const etcd = stores.client('late');
-    assert.deepEqual(await stores.act('restore', 'late', file), { revision: 5 });
+    assert.deepEqual(await stores.act('restore', 'late', file), { revision });
     assert.deepEqual(await keysOf(etcd), ['own', 'session']);
     assert.deepEqual(await keysOf(etcd, { revision: 4 }), ['code', 'own', 'session']);
     const [{ lease }] = (await etcd.get('session')).kvs;

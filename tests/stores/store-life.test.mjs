@@ -148,7 +148,7 @@ scene('a store is restored from its archive', async (stage) => {
   assert.equal(await value(stores.client('copy')), '2');
   await assert.rejects(a.restoreArchive({ from: 'nobody' }), /has nothing of store "nobody"/);
   await assert.rejects(stores.act('rewind', 'a', 0), /does not reach back/);
-  assert.deepEqual(await stores.act('rewind', 'a', time), { revision: 4 });
+  assert.deepEqual(await stores.act('rewind', 'a', time), { revision: 7 });
   assert.equal(await value(a), '3');
   await a.put('k', 'last');
   await a.destroy();

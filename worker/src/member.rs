@@ -301,6 +301,11 @@ impl Member {
         self.node.counts().store_bytes as f64
     }
 
+    /// The revision of the entries that have been applied.
+    pub fn revision(&self) -> f64 {
+        self.node.counts().revision as f64
+    }
+
     /// The revision of the last compaction.
     #[wasm_bindgen(js_name = compactRevision)]
     pub fn compact_revision(&self) -> f64 {

@@ -66,6 +66,20 @@ impl Restore {
         Ok(())
     }
 
+    /// The revision of the history, once all its parts are added.
+    pub fn revision(&self) -> f64 {
+        let last_row = self.store.as_ref().map_or(0, storage::Restore::revision);
+        last_row.max(self.last.compact_revision).max(1) as f64
+    }
+
+    /// Raises the revision, once all parts are added.
+    #[wasm_bindgen(js_name = skipTo)]
+    pub fn skip_to(&mut self, revision: f64) -> Result<(), JsError> {
+        let store = self.take_store()?;
+        self.store.insert(store).skip_to(revision as i64);
+        Ok(())
+    }
+
     /// Completes the store, and returns the digest for [`begin_log`].
     pub fn finish(&mut self) -> Result<u64, JsError> {
         let HistoryPartResponse { compact_revision, leases, auth, .. } =

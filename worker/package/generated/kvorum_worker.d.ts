@@ -4,6 +4,8 @@
 export interface Restore {
   add(part: Uint8Array): void;
   restart(): void;
+  revision(): number;
+  skipTo(revision: number): void;
   finish(): bigint;
 }
 

@@ -51,6 +51,8 @@ pub struct Rebuild {
     /// The revision up to which all rows have been added.
     revision: i64,
     compact_revision: i64,
+    /// The revision of the last row that was returned.
+    last_row: i64,
     /// The latest (time, revision) sample that is not after the restore point.
     moment: Moment,
     is_complete: bool,
@@ -77,6 +79,9 @@ pub struct Rebuilt {
     pub compact_revision: i64,
     /// Leases, users and roles.
     pub unversioned: Unversioned,
+    /// Whether the history never was at this revision. A store on Cloudflare skips the revisions
+    /// of the history that a restore replaces.
+    pub is_skipped: bool,
 }
 
 impl Rebuild {
@@ -87,6 +92,7 @@ impl Rebuild {
             point,
             revision: 0,
             compact_revision: 0,
+            last_row: 0,
             moment: state,
             is_complete: false,
             undated: Vec::new(),
@@ -169,6 +175,7 @@ impl Rebuild {
         let last_revision = self.last_revision();
         let end = self.undated.partition_point(|row| revision_of(row) <= last_revision);
         let later = self.undated.split_off(end);
+        self.last_row = self.undated.last().map_or(self.last_row, revision_of);
         Ok(std::mem::replace(&mut self.undated, later))
     }
 
@@ -194,6 +201,14 @@ impl Rebuild {
             || is_by_time && self.is_complete && self.is_unversioned_undated
     }
 
+    /// Whether the restore point lies between two rows. A store that has skipped revisions begins
+    /// just before its next row.
+    fn is_skipped(&self) -> bool {
+        let revision = self.last_revision();
+        let next_row = self.undated.first().map_or(self.revision + 1, revision_of);
+        revision > self.last_row.max(self.compact_revision).max(1) && revision + 1 < next_row
+    }
+
     /// The last revision that is known not to lie after the restore point.
     fn last_revision(&self) -> i64 {
         match self.point {
@@ -207,6 +222,7 @@ impl Rebuild {
     #[must_use]
     pub fn finish(self) -> Rebuilt {
         let (last_revision, is_between) = (self.last_revision(), self.is_between_versions());
+        let is_skipped = self.is_skipped();
         let [before, mut unversioned] = self.unversioned;
         if is_between {
             // The restore point lies between the two versions, so keys may use leases of either.
@@ -225,6 +241,7 @@ impl Rebuild {
             moment: Moment { revision: last_revision, ..self.moment },
             compact_revision: self.compact_revision.min(last_revision),
             unversioned,
+            is_skipped,
         }
     }
 }
@@ -393,6 +410,21 @@ mod tests {
                 rebuild.add_part(part(7, 7, &[])).expect("there is no gap");
             }
             assert_eq!(rebuild.lost_revision(), lost);
+        }
+    }
+
+    #[test]
+    fn skipped_revisions_are_told_from_those_of_the_history() {
+        // The store has begun at revision 7, with rows up to 3.
+        for end in [7, 9] {
+            let is_skipped = |revision: &i64| {
+                let mut state = part(0, end, &[]);
+                state.rows.retain(|row| !(4..=7).contains(&revision_of(row)));
+                let mut rebuild = Rebuild::new(RestorePoint::Revision(*revision), <_>::default());
+                rebuild.add_part(state).expect("there is no gap");
+                rebuild.finish().is_skipped
+            };
+            assert_eq!(Vec::from_iter((1..=end).filter(is_skipped)), [4, 5, 6]);
         }
     }
 

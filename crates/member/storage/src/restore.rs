@@ -182,6 +182,17 @@ impl Restore {
         self.load(decoded)
     }
 
+    /// The revision of the last row, or 0.
+    #[must_use]
+    pub fn revision(&self) -> i64 {
+        self.last.main
+    }
+
+    /// Raises the store's revision after its last row. Its history stays readable.
+    pub fn skip_to(&mut self, revision: i64) {
+        self.last.main = self.last.main.max(revision);
+    }
+
     /// Copies the rows so far to a store that has just begun, which goes on in place of this one.
     ///
     /// # Errors

@@ -17,6 +17,7 @@ import {
   replacement,
   revisionAfterExpiry,
 } from './restore.js';
+import { RESTORED } from './skipped-revisions.js';
 import { closeSocket } from './sockets.js';
 import { transfer } from './transfers.js';
 
@@ -26,12 +27,9 @@ import { transfer } from './transfers.js';
 /** @import { Parts } from './running.js' */
 /** @import { Application, Starter } from './starter.js' */
 
-// The errors for the sockets of a restored and of a deleted store. Their codes matter: after
-// `OutOfRange`, `live()` reads its keys again, and after `NotFound` it ends.
-const RESTORED = {
-  code: Code.OutOfRange,
-  text: 'kvorum: the store was restored, and has another history now',
-};
+/** @typedef {(lastRevision: number | undefined) => unknown} Work what ends a history */
+
+/** The error for the sockets of a deleted store. After its code, `live()` ends. */
 const DELETED = { code: Code.NotFound, text: 'kvorum: the store was deleted' };
 const RESTARTED = { code: Code.Unavailable, text: 'kvorum: the store has restarted' };
 /**
@@ -124,9 +122,11 @@ export class Histories {
       this.#parts.tables.forget();
       return this.#parts.alarm.deleteAll();
     };
-    return this.#inTurn(async () => ({
-      archiveError: await this.#endHistory(DELETED, deleteAll, options),
-    })).finally(admit);
+    return this.#inTurn(async () => {
+      const archiveError = await this.#archiveHistory(options);
+      await this.#endHistory(DELETED, deleteAll);
+      return { archiveError };
+    }).finally(admit);
   }
 
   /**
@@ -164,14 +164,12 @@ export class Histories {
   }
 
   /**
-   * Archives the store's data, and then replaces or deletes it. Returns the reason if the archive
-   * lacks the last changes.
+   * Archives the store's data before it is replaced or deleted. Returns the reason if the archive
+   * lacks the last changes, and may do so.
    *
-   * @param {Answer} reason
-   * @param {() => unknown} work
    * @param {ReplaceOptions} [options]
    */
-  async #endHistory(reason, work, { force = false } = {}) {
+  async #archiveHistory({ force = false } = {}) {
     const failure = await this.#uploadChanges();
     if (failure && !force && this.#archiveOptions()?.required !== false) {
       throw new Error(
@@ -179,8 +177,35 @@ export class Histories {
           'To give up these changes, repeat the call with { force: true }',
       );
     }
-    await this.#parts.reactionCalls.endHistory(() => this.#whileStopped(reason, work));
     return failure;
+  }
+
+  /**
+   * Replaces or deletes the store's data.
+   *
+   * @param {Answer} reason
+   * @param {Work} work
+   */
+  #endHistory(reason, work) {
+    return this.#parts.reactionCalls.endHistory(() => this.#whileStopped(reason, work));
+  }
+
+  /**
+   * Replaces the store's data. The old member runs until then, because only it knows its revision.
+   *
+   * @param {Work} replace
+   */
+  #replace(replace) {
+    return this.#parts.resident.hold(async () => {
+      if (!this.#starter.defect && !readFields(this.#parts.ctx))
+        return this.#endHistory(RESTORED, () => replace(1));
+      // A store that cannot start must still be restored.
+      const hasReplayed = await this.#starter
+        .runIfExists()
+        .then((running) => running && revisionAfterExpiry(running))
+        .catch(() => undefined);
+      return this.#endHistory(RESTORED, (revision) => replace(hasReplayed && revision));
+    });
   }
 
   /**
@@ -213,10 +238,14 @@ export class Histories {
     const settings = settingsOf(this.#application.options(name));
     const archiveError = await transfer(this.#parts, 'restore', async () => {
       const replace = await replacement(this.#parts, name, settings, source);
-      return this.#endHistory(RESTORED, replace, options).catch((error) => {
+      try {
+        const failure = await this.#archiveHistory(options);
+        await this.#replace(replace);
+        return failure;
+      } catch (error) {
         removeIncoming(this.#parts);
         throw error;
-      });
+      }
     }).finally(() => this.#parts.upkeep.review());
     release();
     const revision = await this.#parts.resident.hold(async () => {
@@ -240,15 +269,17 @@ export class Histories {
    * `reason`.
    *
    * @param {Answer} reason
-   * @param {() => unknown} work
+   * @param {Work} work
    */
   async #whileStopped(reason, work) {
     // Return the error instead of throwing it. Thrown inside `blockConcurrencyWhile`, it would
     // reset the object, and its message would be lost.
     const failure = await this.#parts.ctx.blockConcurrencyWhile(async () => {
       await this.#starter.started?.catch(() => undefined);
+      const { running } = this.#starter;
+      const revision = running?.isLost ? undefined : running?.host.revision;
       this.#starter.stop();
-      const error = await (async () => work())().then(
+      const error = await (async () => work(revision))().then(
         () => undefined,
         (thrown) => thrown,
       );

@@ -12,6 +12,7 @@ import { RESTORED_FILE } from '../../generated/constants.js';
 import { archivedTime, sidecarFor } from './archive.js';
 import { newFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
+import { skipUsed } from './skipped-revisions.js';
 import { loadMember, loadSidecar } from '../object/modules.js';
 
 /** @import { Restore } from '../../generated/kvorum_worker.js' */
@@ -204,8 +205,8 @@ export function removeIncoming({ ctx, tables, upkeep, alarm }) {
 }
 
 /**
- * Writes the new store's file. Returns a function that atomically swaps it for the old files. The
- * member must be stopped before that is called.
+ * Writes the new store's file. Returns a function that completes it, and atomically swaps it for
+ * the old files. That takes the last revision of the member, which must be stopped.
  *
  * @param {Parts} parts
  * @param {string} name
@@ -225,17 +226,15 @@ export async function replacement(parts, name, settings, source) {
     { ...options, cacheBytes: CACHE_BYTES },
     wasm.Disk.onFiles({ open: () => incoming.open(STORE) }),
   );
-  /** @type {bigint} */
-  let digest;
   try {
     await source(store, incoming, loop);
-    digest = store.finish();
-    await loop.nextStep();
   } catch (error) {
     removeIncoming(parts);
     throw error;
   }
-  return () =>
+  return (/** @type {number | undefined} */ lastRevision) => {
+    fields.skipped = skipUsed(store, lastRevision);
+    const digest = store.finish();
     ctx.storage.transactionSync(() => {
       const files = openFiles(tables);
       for (const file of files.names()) if (file !== STORE) files.remove(file);
@@ -243,4 +242,5 @@ export async function replacement(parts, name, settings, source) {
       replaceFields(ctx, fields);
       wasm.beginLog(options, wasm.Disk.onFiles(files), digest);
     });
+  };
 }

@@ -3,6 +3,7 @@
 import { INCREMENT } from '../../client/counter.js';
 import { kindOfText } from '../../client/error-kinds.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { GROUP_KEYS, LEASES } from '../../client/export.js';
 import { HAS_PRESENCE } from '../../client/presence.js';
 import { LEAVE } from '../../client/protocol.js';
 import { splitId } from '../../client/request-id.js';
@@ -11,7 +12,7 @@ import { hostWithServices } from '../object/hosting.js';
 import { ENDS_WITH_KEYS, WRITE } from '../../client/ttl.js';
 import { Answered } from './answered.js';
 import { Archive } from './archive.js';
-import { TXN, parseRequest, resultOf } from './calls.js';
+import { TXN, checkExpiry, parseRequest, resultOf } from './calls.js';
 import { Counters } from './counters.js';
 import { changesKeys, effectOf, isWrite } from './effect.js';
 import { LeaseCap } from './lease-cap.js';
@@ -26,6 +27,7 @@ import { SqlFiles } from '../object/files.js';
 import { isBroken, remainsOf, sharedInstance } from '../object/instances.js';
 import { DATABASE_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
+import { refuseSkipped } from './skipped-revisions.js';
 import { Sockets } from './sockets.js';
 import { transfer } from './transfers.js';
 import { Writes } from './writes.js';
@@ -60,6 +62,7 @@ const IDLE_WRITES = [Effect.Deletion, Effect.Renewal];
  */
 const [IDLE_BYTES, ENTRY_BYTES] = [16 * 1024, 256];
 const [GRANT, STATUS] = ['/v3/lease/grant', '/v3/maintenance/status'];
+const TIME_TO_LIVE = '/v3/lease/timetolive';
 
 /** @param {Tables} tables */
 export const openFiles = (tables) => new SqlFiles(tables, DATABASE_BYTES);
@@ -215,8 +218,11 @@ export class Running {
    * @param {string} path
    * @param {string} body
    */
-  admit(caller, path, body) {
-    return confineRequest(caller, path, body, this.fields.secret, this.#parts.rates);
+  async admit(caller, path, body) {
+    const { secret, skipped } = this.fields;
+    const request = await confineRequest(caller, path, body, secret, this.#parts.rates);
+    refuseSkipped(skipped, path, request);
+    return request;
   }
 
   /**
@@ -256,6 +262,8 @@ export class Running {
       if (Date.now() > deadline) return HELD_TOO_LONG;
     }
     if (path === LEAVE) return this.presences.leave(caller, await this.admit(caller, path, body));
+    if (path === TIME_TO_LIVE && caller.access === 'admin' && body.includes(LEASES))
+      return this.#timesToLive(caller, parseRequest(body)[LEASES]);
     const isMarked = (path === TXN || path === GRANT) && body.includes('"kvorum_');
     const marked = isMarked ? parseRequest(body) : {};
     if (marked[INCREMENT]) return this.#counters.increment(caller, marked[INCREMENT]);
@@ -279,6 +287,22 @@ export class Running {
         caller.access !== 'admin' && path === GRANT && kindOfAnswer(answer) === 'LeaseExist';
       if (!isTaken) return confineAnswer(caller, path, answer);
     }
+  }
+
+  /**
+   * Answers an export's question for the TTLs of several leases.
+   *
+   * @param {Caller} caller
+   * @param {unknown} ids
+   */
+  async #timesToLive(caller, ids) {
+    if (!Array.isArray(ids) || ids.length > GROUP_KEYS)
+      throw new EtcdError(Code.InvalidArgument, `${LEASES} is a list of at most ${GROUP_KEYS} IDs`);
+    checkExpiry(caller);
+    const ask = (/** @type {unknown} */ ID) =>
+      this.ask(TIME_TO_LIVE, JSON.stringify({ ID }), caller.user);
+    const ttls = (await Promise.all(ids.map(ask))).map((answer) => resultOf(answer).TTL ?? '0');
+    return { code: 0, text: JSON.stringify({ [LEASES]: ttls }) };
   }
 
   /**

@@ -39,6 +39,7 @@ import { readFields, tablesOf } from './record.js';
 import { removeIncoming } from './restore.js';
 import { PresenceRegistry, presentKeys } from './presence-registry.js';
 import { refuse } from './serve.js';
+import { refuseSkipped } from './skipped-revisions.js';
 import { acceptSocket, closeSocket, isOwnSocket, isWaiting } from './sockets.js';
 import { Starter, prepare } from './starter.js';
 import { SubclassAlarm } from './subclass-alarm.js';
@@ -216,8 +217,9 @@ export class Store extends DurableObject {
         // Pass a read in protobuf directly to the member if the caller has no prefix. Such a caller
         // is the Worker itself, whose access needs no check.
         const isDirect = range && caller.prefix === undefined && running.host.runs;
-        if (isDirect) return running.services.ask(METHODS.get.grpc, range, caller.user);
-        return running.call(caller, path, body);
+        if (!isDirect) return running.call(caller, path, body);
+        refuseSkipped(running.fields.skipped, path, range);
+        return running.services.ask(METHODS.get.grpc, range, caller.user);
       }, caller.isOwn);
     } catch (error) {
       return refusal(error);

@@ -72,7 +72,7 @@ impl Archive {
         for source in sources {
             let mut rebuilt = self.rebuild_source(&source, point, &mut census).await?;
             let revision = rebuilt.moment.revision;
-            if has_several && census.count.is_blank(revision) {
+            if rebuilt.is_skipped || has_several && census.count.is_blank(revision) {
                 census.restart()?;
                 continue;
             }

@@ -60,6 +60,8 @@ pub struct Counts {
     pub committed: u64,
     /// The index of the last applied entry.
     pub applied: u64,
+    /// The store's revision.
+    pub revision: i64,
     /// The number of versions that were written since the start.
     pub puts: u64,
     /// The number of keys that were deleted since the start.

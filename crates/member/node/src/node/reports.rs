@@ -18,6 +18,7 @@ impl Node {
         let mvcc::ChangeCounts { puts, deletes, .. } = store.changes();
         let mut counts = Counts {
             applied: self.state.applied,
+            revision: store.revision(),
             puts,
             deletes,
             leases: store.lease_count(),

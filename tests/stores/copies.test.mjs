@@ -1,0 +1,167 @@
+// A copy means what the original meant: an export has the remaining time of its keys, and a restore
+// uses no revision twice.
+
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+
+import { startBucket } from '../lib/archive.mjs';
+import { scene } from '../lib/scene.mjs';
+import { Stores } from '../lib/stores.mjs';
+import { until } from '../lib/until.mjs';
+
+const RESTORED = /the store was restored/;
+/** One more than an export looks up together. */
+const LEASES = 501;
+
+const MAIN = `
+  import { store } from 'kvorum/cloudflare';
+  import worker, { Store as Base, actions } from 'store-worker.js';
+
+  export class Store extends Base {
+    calls = 0;
+    kvorumCall(...args) {
+      this.calls += 1;
+      return super.kvorumCall(...args);
+    }
+    takeCalls() {
+      return [this.calls, (this.calls = 0)][0];
+    }
+    loseLog() {
+      this.ctx.storage.sql.exec("UPDATE kvorum_files SET name = 'aside' WHERE name GLOB 'log-*'");
+    }
+  }
+  actions.takeCalls = (env, name) => env.STORES.getByName(name).takeCalls();
+  actions.loseLog = (env, name) => env.STORES.getByName(name).loseLog();
+  actions.watch = async (env, name, revision) => {
+    for await (const { value } of store(env.STORES, name).watch('k', { revision })) return value;
+  };
+  export default worker;
+`;
+
+async function start(stage, vars) {
+  const worker = await readFile(new URL('store-worker.js', import.meta.url), 'utf8');
+  return Stores.start(stage, { main: MAIN, files: { 'store-worker.js': worker }, vars });
+}
+
+const download = async ({ url }, kind, name) => (await fetch(`${url}/${kind}/${name}`)).blob();
+
+async function restore({ url }, name, body) {
+  const { result, error } = await (
+    await fetch(`${url}/restore/${name}`, { method: 'POST', body })
+  ).json();
+  assert.equal(error, undefined);
+  return result;
+}
+
+scene('each host exports the remaining time of the keys that expire', async (stage) => {
+  const stores = await start(stage);
+  const local = await stores.kvorum.openStore({ dir: `${stage.dir}/local` });
+  stage.ends({ end: () => local.close() });
+  for (const [host, etcd, exported] of [
+    ['openStore', local, async () => new Response(await local.export())],
+    ['a Durable Object', stores.client('a'), () => download(stores, 'export', 'a')],
+  ]) {
+    await etcd.put('color', 'red');
+    const put = (at) => etcd.put(`login/${at}`, 'ann', { ttl: 1000 * (at + 1) });
+    for (let first = 0; first < LEASES; first += 3)
+      await Promise.all([first, first + 1, first + 2].map(put));
+    await stores.act('takeCalls', 'a');
+    const lines = (await (await exported()).text()).trim().split('\n');
+    const [head, color, ...logins] = lines.slice(0, -1).map((line) => JSON.parse(line));
+    assert.equal(head.version, 2, `${host}: 0.6.0 would import version 1 without its leases`);
+    assert.ok(!('lease' in color) && !('ttl' in color), host);
+    assert.equal(new Set(logins.map(({ lease }) => BigInt(lease))).size, LEASES, host);
+    for (const { key, ttl } of logins)
+      assert.equal(`login/${Math.ceil(ttl / 1000) - 1}`, atob(key), host);
+    assert.ok((await stores.act('takeCalls', 'a')) < 20, 'a Worker has few subrequests');
+  }
+});
+
+scene('each restore over a store continues above its last revision', async (stage) => {
+  const bucket = await startBucket(stage);
+  const stores = await start(stage, { ...bucket, STORE_ARCHIVE: 's3://bucket/stores' });
+  const afterCrash = async (name, backup) => {
+    await stores.act('crash', name);
+    return restore(stores, name, backup);
+  };
+  for (const [name, replace] of Object.entries({
+    backup: (name, backup) => restore(stores, name, backup),
+    asleep: afterCrash,
+    twice: async (name, backup) => {
+      await restore(stores, name, backup);
+      return afterCrash(name, backup);
+    },
+    revision: (name) => stores.client(name).restoreArchive({ at: 3 }),
+    other: (name) => stores.client(name).restoreArchive({ from: 'backup', at: 3 }),
+    broken: async (name, backup) => {
+      // Only the database's file, which a restore writes, shows that a log is lost.
+      await restore(stores, name, backup);
+      await stores.act('loseLog', name);
+      await stores.act('crash', name);
+      return stores.client(name).restoreArchive({ from: 'backup', at: 3, force: true });
+    },
+  })) {
+    const etcd = stores.client(name);
+    const read = async (options) => (await etcd.get('k', options)).kvs[0].value;
+    await etcd.put('k', 'first');
+    await etcd.put('k', 'saved');
+    const backup = await download(stores, 'backup', name);
+    await etcd.put('k', 'undone');
+    const { revision: used } = await etcd.put('k', 'undone again');
+
+    const { revision } = await replace(name, backup);
+    assert.ok(revision > used, `${name}: ${revision}`);
+    await stores.act('crash', name);
+    assert.deepEqual(await etcd.put('k', 'new'), { revision: revision + 1 }, name);
+    const values = await Promise.all([2, 3, revision, 0].map((revision) => read({ revision })));
+    assert.deepEqual(values, ['first', 'saved', 'saved', 'new'], name);
+    for (const from of [4, revision]) assert.equal(await stores.act('watch', name, from), 'new');
+    await assert.rejects(read({ revision: used }), RESTORED, name);
+
+    // Its backup and its archive have a history with a hole.
+    const copy = stores.client(`copy of ${name}`);
+    const copied = await restore(stores, `${name}-copy`, await download(stores, 'backup', name));
+    assert.deepEqual(copied, { revision: revision + 1 }, name);
+    for (const [at, value] of [
+      [used, 'undone again'],
+      [revision, 'saved'],
+    ]) {
+      await copy.restoreArchive({ from: name, at });
+      assert.equal((await copy.get('k')).kvs[0].value, value, `${name} at ${at}`);
+    }
+  }
+});
+
+scene('no client takes a skipped revision for one of the restored history', async (stage) => {
+  const stores = await start(stage);
+  const etcd = stores.client('a');
+  await etcd.put('k', 'saved');
+  const backup = await download(stores, 'backup', 'a');
+  const { revision } = await etcd.put('k', 'undone');
+  await restore(stores, 'a', backup);
+  await etcd.put('k', 'new');
+
+  const [token, remote] = [await stores.token('a', 'read'), await stores.connect('a')];
+  const key = btoa('k');
+  const post = async (path, body) => (await stores.post(token, path, body)).text();
+  const inTxn = { success: [{ request_txn: { success: [{ requestRange: { key, revision } }] } }] };
+  const watch = { create_request: { key, startRevision: revision + 1 } };
+  for (const [entrance, ask] of Object.entries({
+    "the Worker's read": () => etcd.get('k', { revision }),
+    "the Worker's watch": () => stores.act('watch', 'a', revision + 1),
+    "a client's read": () => remote.get('k', { revision }),
+    "a client's watch": async () => {
+      for await (const event of remote.watch('k', { revision: revision + 1 })) return event;
+      return undefined;
+    },
+    'a read by HTTP': () => post('kv/range', { key, revision }),
+    'a transaction': () => post('kv/txn', inTxn),
+    'a WebSocket': async () => {
+      const socket = await stores.socket(token, 'watch', watch);
+      return until('an answer', () => socket.heard[0]);
+    },
+  })) {
+    const answer = await ask().then(JSON.stringify, ({ message }) => message);
+    assert.match(answer, RESTORED, entrance);
+  }
+});
