@@ -1,7 +1,7 @@
 //! The calls by which each kind of real host changes its node, beside its inputs.
 
 use api::frame::CloseCode;
-use node::{FinalFlush, Input, Node, Output};
+use node::{FinalFlush, Input, Node, Output, Retention};
 use storage::Progress;
 
 use crate::cluster::Cluster;
@@ -133,6 +133,14 @@ impl Cluster {
     pub fn keep_history_from(&mut self, name: &str, revision: i64) {
         if let Some(node) = self.node_mut(name) {
             node.keep_history_from(revision);
+            self.input(name, Input::Tick);
+        }
+    }
+
+    /// Replaces a sleeping member's retention, as a host does with the one in its directory.
+    pub fn set_retention(&mut self, name: &str, retention: Retention) {
+        if let Some(node) = self.node_mut(name) {
+            node.set_retention(retention);
             self.input(name, Input::Tick);
         }
     }

@@ -138,7 +138,11 @@ fn a_store_keeps_the_history_that_its_host_asks_for() {
         };
         assert_eq!(read(&mut cluster, kept - 2).err(), Some(Error::Compacted), "seed {seed}");
         assert_eq!(read(&mut cluster, kept - 1).err(), None, "seed {seed}");
+        let two = sleeps.expect("the member sleeps");
+        cluster.set_retention("1", Retention { revisions: 100, ..two });
         cluster.keep_history_from("1", 0);
+        assert_eq!(read(&mut cluster, kept).err(), None, "seed {seed}");
+        cluster.set_retention("1", two);
         assert_eq!(read(&mut cluster, kept).err(), Some(Error::Compacted), "seed {seed}");
     }
 }
