@@ -88,7 +88,7 @@ test('a full store gives up history, unless that is turned off', async () => {
   await using(openStore, 'full', { ...options, compactWhenFull: false }, (etcd) =>
     assert.rejects(rewrite(etcd, 20), /space exceeded/),
   );
-  await using(openStore, 'full', options, async (etcd) => {
+  await using(openStore, 'full', { ...options, compactWhenFull: true }, async (etcd) => {
     for (let count = 0; count < 20; count += 1) await until('room', () => etcd.put('key', LARGE));
   });
 });

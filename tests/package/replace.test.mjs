@@ -12,6 +12,7 @@ import { kvorum, project } from './installed.mjs';
 const { openStore, restoreStore } = kvorum;
 const dirOf = (name) => join(project.dir, name);
 const CLEAN = ['1', 'members-1'];
+const filesIn = async (dir) => (await readdir(dir)).filter((name) => name !== 'history-default');
 
 async function using(dir, work) {
   const etcd = await openStore({ dir });
@@ -37,14 +38,14 @@ test('it replaces a store, and nothing else', async () => {
   await assert.rejects(restoreStore({ dir, backup }), /pass replace: true/);
   const cut = { dir, backup: backup.slice(0, -1), replace: true };
   await assert.rejects(restoreStore(cut), { kind: 'BackupInvalid' });
-  assert.deepEqual(await readdir(dir), CLEAN);
+  assert.deepEqual(await filesIn(dir), CLEAN);
   await using(dir, () =>
     assert.rejects(restoreStore({ dir, backup, replace: true }), { kind: 'DirectoryInUse' }),
   );
   assert.equal(await keysIn(dir), 'old');
   for (const each of [dir, dirOf('absent')]) {
     await restoreStore({ dir: each, backup, replace: true });
-    assert.deepEqual(await readdir(each), CLEAN);
+    assert.deepEqual(await filesIn(each), CLEAN);
     assert.equal(await keysIn(each), 'new');
   }
   await (await kvorum.open({ dir: dirOf('three'), members: 3 })).close();
@@ -84,7 +85,7 @@ test('a crash at any step leaves the old data or the new, and no other files', a
   const found = [];
   for (const image of images) {
     found.push(await keysIn(image));
-    assert.deepEqual(await readdir(image), CLEAN);
+    assert.deepEqual(await filesIn(image), CLEAN);
   }
   assert.match(found.join(' '), /^(old ){3}(new ?){6,}$/);
 });

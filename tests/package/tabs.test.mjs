@@ -28,6 +28,16 @@ for (const seed of SEEDS) {
   });
 }
 
+scene('a directory remembers its history', async (stage) => {
+  const tab = await (await Site.start(stage)).openTab();
+  const count = await tab.run(`
+    for (const history of [1, 'all']) await (await kvorum.openStore({ dir: 'data', history })).close();
+    ${OPEN}
+    for (let count = 0; count < 5; count += 1) await etcd.put('key', 'x'.repeat(1e6));
+    return (await etcd.get('key', { revision: 2 })).count;`);
+  assert.equal(count, 1);
+});
+
 scene("the manual's application runs under StrictMode in three tabs", async (stage) => {
   const project = await Project.unpack(stage.dir);
   await writeExamples(project, 'browser.md');

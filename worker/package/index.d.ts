@@ -969,11 +969,12 @@ export interface OpenStoreOptions
   /** The directory, as for `open`. */
   dir: string;
   /**
-   * The old revisions to keep: a time such as `'7d'`, a number of revisions, or `'all'`. The default
-   * is 24 hours, 10,000 revisions or 1 to 2 MB of writes, whichever is least.
+   * The old revisions to keep: a time such as `'7d'`, a number of revisions, `'all'`, or `'default'`,
+   * which is 24 hours, 10,000 revisions or 1 to 2 MB of writes, whichever is least. The directory
+   * remembers it. Without this option, nothing is compacted before the first write.
    */
   history?: string | number;
-  /** Whether a full store gives up its history early; by default true. */
+  /** Whether a full store gives up its history early; at first true. The directory remembers it. */
   compactWhenFull?: boolean;
   /** Like `wasm`, for `kvorum_sidecar_bg.wasm`, which backups and exports load. */
   sidecarWasm?: OpenOptions['wasm'];

@@ -133,6 +133,10 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = compactWhenFull)]
     fn compact_when_full(this: &Options) -> Option<bool>;
 
+    /// Whether a sleeping member keeps all history until a client writes; by default false.
+    #[wasm_bindgen(method, getter, js_name = compactsAfterWrite)]
+    pub(crate) fn compacts_after_write(this: &Options) -> Option<bool>;
+
     /// The generation that a defragmentation in a sleeping member's last run has not reached.
     #[wasm_bindgen(method, getter, js_name = requestedGeneration)]
     pub(crate) fn requested_generation(this: &Options) -> Option<f64>;

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use api::Message;
 use api::limits::RequestLimits;
 use api::report::MemberReport;
-use api::session::ClientMessage;
+use api::session::{ClientMessage, Request};
 use api::sidecar::{FromSidecar, SidecarTasks};
 use callers::Callers;
 use kvorum_disk::Disk;
-use node::{Hashing, Input, LinkId, LinkKind, Node, Output};
+use node::{Hashing, Input, LinkId, LinkKind, Node, Output, Retention};
 use serde::Serialize;
 use storage::{Journal, Opened, Progress, StoreWorker};
 use wasm_bindgen::prelude::*;
@@ -58,6 +58,8 @@ pub struct Member {
     finished_jobs: u32,
     torn: Option<String>,
     has_low_memory: bool,
+    /// The retention that begins with the first write of a client.
+    deferred_retention: Option<Retention>,
     /// The size of the largest request for which the log's reserve has space.
     reserved_request_bytes: usize,
     /// The time of the last request that needed more than half of that space.
@@ -90,7 +92,10 @@ impl Member {
         if profile.has_small_store() {
             store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
         }
-        let mut node = match options.retention() {
+        let mut retention = options.retention();
+        let is_deferred = options.compacts_after_write() == Some(true);
+        let deferred_retention = retention.as_mut().filter(|_| is_deferred).map(std::mem::take);
+        let mut node = match retention {
             Some(retention) => Node::sleeping(config, millis(now), &recovered, base, retention)?,
             None => Node::new(config, millis(now), &recovered, base)?,
         };
@@ -125,6 +130,7 @@ impl Member {
             finished_jobs: 0,
             torn,
             has_low_memory: profile.has_low_memory,
+            deferred_retention,
             reserved_request_bytes: if profile.has_small_files { 0 } else { usize::MAX },
             large_request_at: now,
             measured: (!profile.is_store).then(|| (disk.clone(), f64::NEG_INFINITY)),
@@ -341,6 +347,9 @@ impl Member {
     }
 
     pub(crate) fn handle_client_message(&mut self, now: f64, session: f64, message: ClientMessage) {
+        if let Some(retention) = self.deferred_retention.take_if(|_| is_write(&message)) {
+            self.node.set_retention(retention);
+        }
         self.handle(now, Input::Client { session: session as u64, message });
     }
 
@@ -467,6 +476,15 @@ impl Member {
     /// Stops the member after a failed write, before it sends anything that depends on it.
     fn fail(&mut self, reason: &str) {
         self.host.halted(reason.into());
+    }
+}
+
+/// Whether a message may change keys, leases or users. A backup sends none, even if it logs in.
+fn is_write(message: &ClientMessage) -> bool {
+    let ClientMessage::Request(call) = message else { return false };
+    match &call.request {
+        Request::Authenticate(_) | Request::Alarm(_) => false,
+        request => request.is_change() && !request.is_read(),
     }
 }
 

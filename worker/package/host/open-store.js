@@ -9,18 +9,13 @@ import { exportOf, prepend, signalOfFile, streamOf } from '../client/export.js';
 import { ADDRESS, CHECKED_LATER, FLAG } from '../client/option-types.js';
 import { checkOptions } from '../client/options.js';
 import { fields } from '../client/protobuf.js';
-import {
-  HISTORY_BYTES,
-  HISTORY_MS,
-  HISTORY_REVISIONS,
-  WATCHED_BYTES,
-} from '../generated/constants.js';
+import { WATCHED_BYTES } from '../generated/constants.js';
 import { instantiate } from '../generated/kvorum_sidecar.js';
-import { historyOf } from './history.js';
 import { DIRECTORY, MEMBER_OPTIONS, WASM } from './open-options.js';
 import { NAME, opener } from './open.js';
 import { MEMBER } from './replace.js';
 import { restoreDirectory } from './restore-directory.js';
+import { limitsOf } from './retention.js';
 import { snapshot } from './snapshot.js';
 
 /** @import { Client } from '../client/client.js' */
@@ -61,12 +56,6 @@ const RESTORE_OPTIONS = {
   sidecarWasm: WASM,
   thread: ADDRESS,
 };
-/** The history that is kept by default: whichever limit comes first. */
-const HISTORY = {
-  historyMs: HISTORY_MS,
-  historyRevisions: HISTORY_REVISIONS,
-  historyBytes: HISTORY_BYTES,
-};
 const STORE = { sleeps: true, smallFiles: true };
 /** The field `SnapshotResponse.blob`. */
 const BLOB = 3;
@@ -88,10 +77,12 @@ export const storeOpener = (platform) =>
     /** @param {OpenStoreOptions} asked */
     async function openStore(asked) {
       const options = checkOptions('openStore', asked, OPTIONS);
-      const { history, compactWhenFull = true, sidecarWasm, ...others } = options;
+      const { history, compactWhenFull, sidecarWasm, ...others } = options;
       checkDir('openStore', options.dir);
-      const retention = history === undefined ? HISTORY : historyOf(history);
-      const limits = { ...STORE, compactWhenFull, watchedBytes: WATCHED_BYTES, ...retention };
+      // Refuse a wrong value before the directory is touched.
+      limitsOf(history);
+      const retention = { history, compactWhenFull };
+      const limits = { ...STORE, watchedBytes: WATCHED_BYTES };
       const loadSidecar = async () => instantiate(await platform.sidecarModule(sidecarWasm));
       /**
        * @param {Client} etcd
@@ -120,7 +111,7 @@ export const storeOpener = (platform) =>
           },
           { backup: 1, export: 1 },
         );
-      return opener({ ...platform, limits, methods })({ ...others, members: 1 });
+      return opener({ ...platform, limits, retention, methods })({ ...others, members: 1 });
     },
   );
 

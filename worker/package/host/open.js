@@ -25,6 +25,7 @@ import { sleep } from '../client/pauses.js';
 import { REAL_TIME, clientTime } from '../client/time.js';
 import { withPromptSyncs } from './prompt-syncs.js';
 import { recoverReplacement } from './replace.js';
+import { readRetention, recordNewStore, recordRetention } from './retention.js';
 import { beginInDirectory, startError } from './starts.js';
 import { checkUnused } from './unused-directory.js';
 
@@ -46,9 +47,10 @@ const NO_RELAY = 'kvorum: nobody can join at this address, because a member in N
  *   replacing            the steps of replace.js
  *   share(options, …)    where others may have a directory: the way to the members that run there
  *   persistStorage()     where directories may be evicted: asks to keep them
- *   listen(way, url)     a server for clients in other processes
+ *   listen(way, url, …)  a server for clients in other processes
  *   openSidecar(options) what follows another cluster or writes an archive for a member
  *   limits               options of members where memory is short
+ *   retention            the options of a store for its history: see retention.js
  *   methods(client, way) further methods of the client
  *   hold()               keeps the process alive until the function that it returns is called
  */
@@ -75,8 +77,12 @@ export const opener = (platform) => taking('open', 1, async function open(option
     const isShared = dir !== undefined && platform.share;
     const way = await (isShared ? platform.share(options, choose, run) : run(await choose()));
     joining = {};
-    // Others say by themselves who they are.
-    const server = listen && await platform.listen(way, listen).catch(async (error) => {
+    const finish = async () => {
+      if (dir !== undefined && !options.join && chosen.length === 1) await recordRetention(platform, dir);
+      // Others say by themselves who they are.
+      return listen && platform.listen(way, listen, { module: await platform.module(options.wasm) });
+    };
+    const server = await finish().catch(async (error) => {
       await way.close();
       throw error;
     });
@@ -103,6 +109,8 @@ async function start(platform, options, names, asGuest, ready) {
   const isPrompt = isSmall && !apart && !clock && seed === undefined;
   const ordersPuts = names.length > 1 && !follow;
   const module = await platform.module(wasm);
+  // In a browser, another tab may have changed it since this one has opened the directory.
+  const retention = await readRetention(platform, dir);
   const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
   let cluster;
   try {
@@ -116,6 +124,7 @@ async function start(platform, options, names, asGuest, ready) {
         seed: seed === undefined ? undefined : seed + place / VOTERS,
         smallFiles: Boolean(platform.share) && dir !== undefined && names.length === 1 && !join,
         ...platform.limits,
+        ...retention,
         quotaBytes: quotaBytes ?? platform.limits?.quotaBytes,
         ordersPuts,
         interactive: options.interactive,
@@ -194,6 +203,7 @@ async function formation(platform, dir, wanted) {
   if (known === undefined) {
     checkUnused(dir, names, wanted ?? 1);
     await platform.mark(dir, `members-${wanted ?? 1}`);
+    await recordNewStore(platform, dir);
     return wanted ?? 1;
   }
   if (platform.limits?.sleeps && known !== 1) {

@@ -65,6 +65,13 @@ impl Node {
         self.state.store.lease_count() - self.state.schedule.overdue(now).count()
     }
 
+    /// Replaces the retention of a sleeping member.
+    pub fn set_retention(&mut self, retention: Retention) {
+        if let Some(current) = &mut self.local.policies.retention {
+            *current = Retention { kept_from: current.kept_from, ..retention };
+        }
+    }
+
     /// Sets [`Retention::kept_from`] of a sleeping member. The log has no record of it.
     pub fn keep_history_from(&mut self, revision: i64) {
         if let Some(retention) = &mut self.local.policies.retention {
