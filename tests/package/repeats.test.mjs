@@ -1,40 +1,80 @@
-// A write that its caller's HTTP client sends twice.
+// A write that its caller's HTTP client sends twice. The rows for Cloudflare are in tests/stores.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Code } from '../../worker/package/client/error.js';
-import { Repeats } from '../../worker/package/http/repeats.js';
-import { checkRepeats } from '../lib/repeats.mjs';
-import { kvorum } from './installed.mjs';
+import { startEtcd } from '../lib/etcd.mjs';
+import { at, checkRepeats, checkSwaps, checkSwapsAt, moving } from '../lib/repeats.mjs';
+import { scene } from '../lib/scene.mjs';
+import { until } from '../lib/until.mjs';
+import { enableUsers, kvorum, start } from './installed.mjs';
 
-const PUT = { path: '/v3/kv/put', body: '{"kvorum_request":"1","key":"aw=="}' };
-const mustNotRun = () => assert.fail('a copy has run');
-
-test('a member in Node applies a repeated write once', async (t) => {
+async function listening(t) {
   const etcd = await kvorum.open({ listen: 'http://127.0.0.1:0' });
   t.after(() => etcd.close());
-  await checkRepeats(etcd.url);
-});
+  return etcd;
+}
 
-test('another user does not get the answer to a write', async () => {
-  const repeats = new Repeats();
-  for (const token of ['ann', 'bo', undefined]) {
-    const answer = { code: 0, text: `${token}` };
-    assert.deepEqual(await repeats.once({ ...PUT, token }, async () => answer), answer);
-  }
-  assert.equal((await repeats.once({ ...PUT, token: 'bo' }, mustNotRun)).text, 'bo');
-});
-
-test('the copies of an abandoned write have an unknown outcome', async () => {
-  const [repeats, caller] = [new Repeats(), new AbortController()];
-  const { signal } = caller;
-  const canceled = new Promise((resolve) => {
-    signal.onabort = () => resolve({ code: Code.Canceled, text: 'context canceled' });
+const put = (url, init) =>
+  fetch(`${url}/v3/kv/put`, {
+    method: 'POST',
+    body: '{"kvorum_request":"1","key":"aw=="}',
+    ...init,
   });
-  repeats.once({ ...PUT, signal }, () => canceled);
-  const copy = repeats.once(PUT, mustNotRun);
-  caller.abort();
-  assert.equal((await copy).code, Code.Unavailable);
-  assert.equal((await repeats.once(PUT, mustNotRun)).code, Code.Unavailable);
+
+test('a member in Node applies a repeated write once', async (t) => {
+  await checkRepeats((await listening(t)).url);
+});
+
+test('another user does not get the answer to a write', async (t) => {
+  const etcd = await listening(t);
+  await enableUsers(etcd);
+  const { token } = await etcd.call('auth/authenticate', { name: 'root', password: 'secret' });
+  const statuses = [];
+  for (const headers of [{ Authorization: token }, { Authorization: 'another' }, {}])
+    statuses.push((await put(etcd.url, { headers })).status);
+  assert.deepEqual(statuses, [200, 401, 400]);
+});
+
+test('the copy of a write of unknown outcome does not run', async (t) => {
+  const cluster = await start(t, { members: 1 });
+  const [url] = cluster.endpoints;
+  await cluster.loseAnswer('k');
+  assert.deepEqual([(await put(url)).status, (await put(url)).status], [503, 503]);
+  assert.equal((await cluster.client.get('k')).kvs[0].version, 1);
+});
+
+test('swaps at members in Node', async (t) => {
+  const [a, b] = (await start(t, { members: 2 })).endpoints;
+  await checkSwapsAt(kvorum, at(a), at(b));
+});
+
+scene('swaps at servers', async (stage) => {
+  const [a, b] = await stage.servers(['a', 'b']);
+  await until('a leader', async () => (await put(a.url, { body: '{"key":"aw=="}' })).ok);
+  await checkSwapsAt(kvorum, at(a.url), at(b.url));
+});
+
+scene('swaps at a server that restarts', async (stage) => {
+  const [server] = await stage.servers(['a']);
+  const restart = async () => {
+    await server.kill();
+    await server.start();
+    return at(server.url);
+  };
+  const etcd = kvorum.connect(server.url, { fetch: moving(at(server.url), restart) });
+  stage.ends({ end: () => etcd.close() });
+  await assert.rejects(etcd.increment('n'), { notApplied: false });
+  assert.equal((await etcd.get('n')).kvs[0].value, '1');
+});
+
+scene('a failed swap at another member of etcd has an unknown outcome', async (stage) => {
+  const { url } = await startEtcd(stage);
+  const asAnotherMember = async (...request) => {
+    const answer = await (await at(url)(...request)).json();
+    return Response.json({ ...answer, header: { ...answer.header, member_id: '1' } });
+  };
+  const connect = (fetch) => kvorum.connect(url, { fetch });
+  const route = () => moving(at(url), () => asAnotherMember);
+  await checkSwaps(connect, at(url), { moved: [route, false] }, ['increment', 'stm']);
 });

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 import { connect } from '../../worker/package/common.js';
 import { need } from '../lib/env.mjs';
-import { checkRepeats } from '../lib/repeats.mjs';
+import { at, checkRepeats, checkSwapsAt } from '../lib/repeats.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 import { Workerd } from '../lib/workerd.mjs';
@@ -26,6 +26,20 @@ scene('a member applies a repeated write once', async (stage) => {
   const workerd = stage.ends(await Workerd.start(ALONE));
   await workerd.serves('1');
   await checkRepeats(workerd.url);
+});
+
+scene('swaps at members on Cloudflare', async (stage) => {
+  const workerd = stage.ends(await Workerd.start({ KVORUM_MEMBERS: '1,2' }));
+  for (const name of '12') await workerd.serves(name);
+  const [a, b] = [...'12'].map((name) => at(workerd.url, { 'kvorum-member': name }));
+  await checkSwapsAt({ connect }, a, b);
+
+  // The Worker changes its member, as it does when it learns of the leader.
+  const ways = [a];
+  const changing = (url, init) =>
+    (init.headers.has('Kvorum-Member') ? fetch : (ways.pop() ?? b))(url, init);
+  const etcd = connect(workerd.url, { fetch: changing });
+  assert.equal(await etcd.take('missing').finally(() => etcd.close()), undefined);
 });
 
 scene('a member dials again after a peer has answered 503', async (stage) => {

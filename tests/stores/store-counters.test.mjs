@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { checkCounters, checkResuming, pairOf, times } from '../lib/atomic.mjs';
+import { checkSwaps, moving } from '../lib/repeats.mjs';
 import { scene } from '../lib/scene.mjs';
 import { startForSessions } from '../lib/sessions.mjs';
 
@@ -47,6 +48,17 @@ scene('a write that a browser sends twice is applied once', async (stage) => {
   await etcd.put('large', 'x'.repeat(20_000));
   assert.equal((await etcd.txn({ then: [{ get: 'large' }] })).succeeded, true);
   await assert.rejects(etcd.take('large'), { code: 14, message: /made already/ });
+});
+
+scene('a swap is applied once if its copy arrives after a restart', async (stage) => {
+  const stores = await startForSessions(stage);
+  const token = await stores.token('s', 'write');
+  const connect = (fetch) => stores.kvorum.connect(`${stores.url}/kv`, { token, fetch });
+  const restart = () => stores.deploy().then(() => fetch);
+  await checkSwaps(connect, fetch, { restart: [() => moving(fetch, restart), true] }, [
+    'stm',
+    'txn',
+  ]);
 });
 
 scene('another request with a known ID is no copy', async (stage) => {

@@ -22,6 +22,7 @@ mod host;
 mod member;
 mod panic;
 mod random;
+mod repeats;
 mod restore;
 mod summary;
 
@@ -32,5 +33,6 @@ pub use host::Host;
 pub use kvorum_disk::{Disk, Files};
 pub use member::{Member, Work};
 pub use panic::last_panic;
+pub use repeats::{RecentWrites, fingerprint_of, refusal_of};
 pub use restore::{Restore, begin_log, is_new, restore};
 pub use summary::summarize;

@@ -56,7 +56,7 @@ export async function increment(etcd, wanted, time, signal, host) {
 
 /**
  * Adds to a counter by compare-and-swap, until no other write interferes. Only a swap that is known
- * to have failed is repeated, so the increment is applied at most once.
+ * to have failed is repeated (swaps.js), so the increment is applied at most once.
  *
  * @param {Caller} etcd
  * @param {Increment} increment

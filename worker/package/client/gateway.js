@@ -11,6 +11,7 @@ import { bodyOf } from './request-id.js';
 import { refusal, withRetryAfter } from './retries.js';
 import { withSignals } from './signals.js';
 import { Health, Watchdog, isRepeatable } from './stalls.js';
+import { Swaps, isSwap } from './swaps.js';
 import { REAL_TIME } from './time.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.
@@ -36,6 +37,7 @@ export class Gateway {
   #token;
   #fetch;
   #open = new AbortController();
+  #swaps = new Swaps();
   #waiting = 0;
   #timer;
   #watchdog; // if there are servers to choose from
@@ -59,6 +61,7 @@ export class Gateway {
       const probe = async (...args) => SERVES.includes((await this.#probe(...args))?.status);
       this.#watchdog = new Watchdog(servers, probe, (server) => {
         this.#urls.push(...this.#urls.splice(0, this.#urls.indexOf(server)));
+        this.#swaps = new Swaps();
       });
     }
   }
@@ -75,7 +78,10 @@ export class Gateway {
 
   /** `token` is a user's, as etcd gave it. */
   async call(path, request, signal, token) {
-    const send = (either) => this.#call(path, request, either, token);
+    const send = (either) => {
+      const post = (message, member) => this.#call(path, message, either, token, member);
+      return isSwap(path, request) ? this.#swaps.send(request, post) : post(request);
+    };
     if (!this.#watchdog || !isRepeatable(path)) return this.#whileOpen(signal, send);
     const call = new AbortController();
     const abort = (error) => call.abort(error);
@@ -87,13 +93,14 @@ export class Gateway {
     return withSignals([signal, this.#open.signal], work);
   }
 
-  async #call(path, request, signal, token) {
+  async #call(path, request, signal, token, member) {
     const [server] = this.#urls;
-    const response = await this.#post(path, request, signal, token);
+    const response = await this.#post(path, request, signal, token, member);
     const text = await response.text().catch((error) => {
       throw this.#lost(server, error, signal);
     });
     const answer = parse(text, response, server + path);
+    if (!this.capabilities.isStore) this.#swaps.hear(answer);
     // A call that could have many answers has each in such an object.
     return answer.result ?? answer;
   }
@@ -166,8 +173,9 @@ export class Gateway {
     return PROTOCOL.test(tokens[0]) ? ['Bearer', tokens[0]] : undefined;
   }
 
-  #headersWith(token) {
+  #headersWith(token, member) {
     const headers = new Headers(this.#headers);
+    if (member) headers.set('Kvorum-Member', member);
     if (this.#token !== undefined) headers.set('Authorization', `Bearer ${this.#token}`);
     // Where a proxy wants the usual header for itself, etcd takes the token by another name.
     if (token !== undefined) {
@@ -176,7 +184,7 @@ export class Gateway {
     return headers;
   }
 
-  async #post(path, request, signal, token) {
+  async #post(path, request, signal, token, member) {
     const [server] = this.#urls;
     // As a method of another object a platform's own refuses to work.
     const fetch = this.#fetch ?? globalThis.fetch;
@@ -184,7 +192,7 @@ export class Gateway {
     try {
       response = await fetch(server + path, {
         method: 'POST',
-        headers: this.#headersWith(token),
+        headers: this.#headersWith(token, member),
         body: bodyOf(path, request),
         signal,
         // A page that closes revokes the leases of its presences.
@@ -309,6 +317,7 @@ export class Gateway {
     const gone = [signal, this.#open.signal].find((one) => one?.aborted);
     if (gone) return gone.reason;
     if (url.startsWith(this.#urls[0])) this.#urls.push(this.#urls.shift());
+    this.#swaps = new Swaps();
     const why = error.cause?.message || error.cause?.code || error.message;
     const unsent = error.cause?.code === 'ECONNREFUSED';
     return new EtcdError(Code.Unavailable, `${url}: ${why}`, { unsent, cause: error });

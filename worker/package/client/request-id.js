@@ -7,18 +7,18 @@ import { WRITE } from './ttl.js';
 export const WRITES = /^\/v3\/kv\/(put|deleterange|txn)$/;
 const ID = /^\{"kvorum_request":"([\d,]{1,48})",?/;
 
+/** Not from the client's seeded randomness: two clients with one seed would get the same IDs. */
+export const newId = () => crypto.getRandomValues(new Uint32Array(3)).join();
+
 /**
- * The body of a request by HTTP.
+ * The body of a request by HTTP. The request keeps an ID that it has.
  *
  * @param {string} path
  * @param {object} request
  */
 export function bodyOf(path, request) {
   if (!WRITES.test(path) && !Object(request)[WRITE]) return JSON.stringify(request);
-  // Do not use the client's seeded randomness: two clients with the same seed would get the same
-  // IDs.
-  const id = crypto.getRandomValues(new Uint32Array(3)).join();
-  return JSON.stringify({ kvorum_request: id, ...request });
+  return JSON.stringify({ kvorum_request: newId(), ...request });
 }
 
 /**

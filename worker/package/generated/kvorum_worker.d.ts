@@ -9,12 +9,21 @@ export interface Restore {
   finish(): bigint;
 }
 
+/** The table of repeated writes: see worker/src/repeats.rs. */
+export interface RecentWrites {
+  answer(now: number, write: Uint8Array): string | undefined;
+  record(now: number, write: Uint8Array, code: number, text?: string): void;
+}
+
 export interface Exports {
   Disk: { onFiles(files: object): { free(): void }; inMemory(): { free(): void } };
+  RecentWrites: new (hasLowMemory: boolean) => RecentWrites;
   Restore: new (options: object, disk: object) => Restore;
   Work: Record<string, number>;
   beginLog(options: object, disk: object, digest: bigint): void;
   effectOf(path: string, json: string): number;
+  fingerprintOf(context: string, json: string): Uint8Array | undefined;
+  refusalOf(process: number, json: string): string | undefined;
   isNew(options: object, disk: object): boolean;
   heapBytes(): number;
   /** Set by `Host` after a panic. */

@@ -1,91 +1,101 @@
-// Recognises the copy of a write by HTTP, so that the write is applied once. client/request-id.js says
-// why there are copies.
+// Runs a write by HTTP once. The table of recent writes is in the member's module
+// (crates/etcd/callers/src/repeats.rs). Here a copy only waits while its write is running.
 
-import { Code } from '../client/error.js';
 import { WRITES, splitId } from '../client/request-id.js';
 
+/** @import { Exports as Wasm } from '../generated/kvorum_worker.js' */
 /** @import { Answer } from './json.js' */
 
-const KEPT_MS = 60_000;
-/** The characters of all answers together, and those of one answer. */
-const [TOTAL_SIZE, ANSWER_SIZE] = [4_000_000, 16_000];
-/** What an entry counts beside its texts. */
-const ENTRY_SIZE = 100;
-const LOST = {
-  code: Code.Unavailable,
-  text: 'kvorum: this request was made already, and its answer was lost',
-};
-
 /**
- * FNV-1a. It tells two requests with one ID apart, and needs no strength: a caller harms only
- * itself.
+ * Calls a function with a table and its module, if there is one.
  *
- * @param {string} text
+ * @typedef {<T>(use: (table: InstanceType<Wasm['RecentWrites']>, wasm: Wasm) => T) => T | undefined} WithTable
  */
-export function checksum(text) {
-  let sum = 0x811c9dc5;
-  for (let at = 0; at < text.length; at += 1)
-    sum = Math.imul(sum ^ text.charCodeAt(at), 0x01000193);
-  return sum;
-}
 
-/** The answers to recent writes. */
-export class KeptAnswers {
-  /**
-   * The oldest first.
-   *
-   * @type {Map<string, { answer: Answer, size: number, at: number }>}
-   */
-  #entries = new Map();
-  #size = 0;
+/** The beginning of a request that has all of its ID. */
+const HEAD_CHARACTERS = 80;
 
-  /** @param {string} name */
-  get(name) {
-    return this.#entries.get(name)?.answer;
-  }
-
-  /** @param {string} name @param {Answer} given */
-  keep(name, given) {
-    const answer = given.text.length > ANSWER_SIZE ? LOST : given;
-    const entry = { answer, size: name.length + answer.text.length + ENTRY_SIZE, at: Date.now() };
-    this.#size += entry.size - (this.#entries.get(name)?.size ?? 0);
-    this.#entries.set(name, entry);
-    for (const [other, { size, at }] of this.#entries) {
-      if (this.#size <= TOTAL_SIZE && entry.at - at < KEPT_MS) break;
-      this.#entries.delete(other);
-      this.#size -= size;
-    }
-  }
-}
-
-/** The running and the recent writes of one member's JSON API. */
-export class Repeats {
+/** The writes that are running at one server, member or store. */
+export class RunningWrites {
   /** @type {Map<string, Promise<Answer>>} */
-  #running = new Map();
-  #kept = new KeptAnswers();
+  #answers = new Map();
+  #withTable;
+
+  /** @param {WithTable} withTable */
+  constructor(withTable) {
+    this.#withTable = withTable;
+  }
 
   /**
-   * Runs a call, unless it is the copy of a write. The signal is aborted when the caller has gone.
+   * Runs a write, unless it is a copy. If `call` throws, a later copy runs.
+   *
+   * @param {unknown[]} context the path, and all that determines the caller's rights
+   * @param {string} body
+   * @param {() => Promise<Answer>} call
+   * @param {AbortSignal} [signal] is aborted when the caller has gone
+   * @returns {Answer | Promise<Answer>}
+   */
+  once(context, body, call, signal) {
+    const write = this.#withTable((_, wasm) => wasm.fingerprintOf(JSON.stringify(context), body));
+    if (!write) return call();
+    const name = write.join();
+    const known = this.#answerTo(write) ?? this.#answers.get(name);
+    if (known) return known;
+    const running = call()
+      .then((answer) => {
+        // A write that was canceled may still be applied.
+        const text = answer.code !== 0 && signal?.aborted ? undefined : answer.text;
+        this.#withTable((table) => table.record(Date.now(), write, answer.code, text));
+        return (text === undefined && this.#answerTo(write)) || answer;
+      })
+      .finally(() => this.#answers.delete(name));
+    this.#answers.set(name, running);
+    return running;
+  }
+
+  /** @param {Uint8Array} write */
+  #answerTo(write) {
+    const answer = this.#withTable((table) => table.answer(Date.now(), write));
+    if (!answer) return undefined;
+    return { code: Number.parseInt(answer), text: answer.slice(answer.indexOf(' ') + 1) };
+  }
+}
+
+/** The JSON API of a server in Node or of a member on Cloudflare, which has a table of its own. */
+export class Repeats {
+  #process = crypto.getRandomValues(new Uint32Array(1))[0] || 1;
+  #load;
+  #object;
+  /** @type {RunningWrites | undefined} */
+  #writes;
+
+  /**
+   * @param {() => Wasm | Promise<Wasm>} load returns the same instance each time
+   * @param {string} [object] the name of a member on Cloudflare, by which clients can reach it
+   */
+  constructor(load, object) {
+    this.#load = load;
+    this.#object = object;
+  }
+
+  /**
+   * Runs a call, unless it is the copy of a write, or is bound to another process.
    *
    * @param {{ path: string, body: string, token?: string, signal?: AbortSignal }} request
    * @param {() => Promise<Answer>} call
-   * @returns {Answer | Promise<Answer>}
+   * @returns {Promise<Answer>}
    */
-  once({ path, body, token, signal }, call) {
-    const id = WRITES.test(path) && splitId(body).id;
-    if (!id) return call();
-    const name = JSON.stringify([id, path, token, checksum(body)]);
-    const known = this.#kept.get(name) ?? this.#running.get(name);
-    if (known) return known;
-    const running = call()
-      .then((given) => {
-        // A write that was canceled may still be applied.
-        const answer = given.code !== 0 && signal?.aborted ? LOST : given;
-        this.#kept.keep(name, answer);
-        return answer;
-      })
-      .finally(() => this.#running.delete(name));
-    this.#running.set(name, running);
-    return running;
+  async once({ path, body, token, signal }, call) {
+    const head = body.slice(0, HEAD_CHARACTERS);
+    if (!WRITES.test(path) || !splitId(head).id) return call();
+    const wasm = await this.#load();
+    const refusal = wasm.refusalOf(this.#process, head);
+    if (refusal)
+      return { code: 0, text: JSON.stringify({ ...JSON.parse(refusal), member: this.#object }) };
+    if (!this.#writes) {
+      const table = new wasm.RecentWrites(this.#object !== undefined);
+      this.#writes = new RunningWrites((use) => use(table, wasm));
+    }
+    return this.#writes.once([path, token], body, call, signal);
   }
 }

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 
 import { Code, EtcdError } from '../client/error.js';
 import { BATCHED_RENEWALS, WATCH_QUEUE_BYTES, httpStatus } from '../generated/constants.js';
+import { instantiate } from '../generated/kvorum_worker.js';
 import { JSON_TYPE, errorLine, resultLine } from '../http/json.js';
 import { Repeats } from '../http/repeats.js';
 import { MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken } from '../http/routes.js';
@@ -34,9 +35,9 @@ const tooLarge = (bytes, max) => new EtcdError(
 
 /**
  * Serves a cluster at an address, such as `http://127.0.0.1:2379`; port 0 takes a free one. With
- * `unref`, the server does not keep the process alive.
+ * `unref`, the server does not keep the process alive. `module` is the member's.
  */
-export async function listen(cluster, address, { unref = false } = {}) {
+export async function listen(cluster, address, { module, unref = false }) {
   const { hostname, port, protocol, pathname, search } = new URL(address);
   if (protocol !== 'http:') throw new TypeError(`a server listens at http://…, and not ${protocol}//${hostname}`);
   if (pathname !== '/' || search) throw new TypeError('a server listens at the root of its host: remove the path and the query from its address');
@@ -53,7 +54,7 @@ export async function listen(cluster, address, { unref = false } = {}) {
       return answered.then((list) => withClientUrl(list, clientUrl));
     },
   });
-  const repeats = new Repeats();
+  const repeats = new Repeats(() => instanceOf(module));
   const http = builtin('node:http').createServer(HTTP1, (request, response) => answer(seenAt(request.headers.host), repeats, request, response));
   const http2 = builtin('node:http2').createServer(HTTP2);
   http2.on('stream', (stream, headers) => {
@@ -101,6 +102,14 @@ export async function listen(cluster, address, { unref = false } = {}) {
       dropConnections();
     },
   };
+}
+
+// Members may run on other threads, so the servers of this one share an instance for their tables.
+const instances = new WeakMap();
+
+function instanceOf(module) {
+  if (!instances.has(module)) instances.set(module, instantiate(module));
+  return instances.get(module);
 }
 
 /** What a user got when it logged in. */

@@ -96,7 +96,10 @@ export class Member {
     if (!listen || this.#servers.has(line)) return;
     const url = line.urls.get(this.name);
     try {
-      const server = await listen(line.to(this), url ?? 'http://127.0.0.1:0', { unref: true });
+      const server = await listen(line.to(this), url ?? 'http://127.0.0.1:0', {
+        module: this.#shared.module,
+        unref: true,
+      });
       line.urls.set(this.name, server.url);
       this.#servers.set(line, server);
     } catch (cause) {

@@ -13,6 +13,7 @@ mod effect;
 mod leaderless;
 mod local_client;
 mod recipes;
+pub mod repeats;
 
 use api::limits::RequestLimits;
 use api::session::{Answer, Call, ClientMessage, Credentials, End, Hold, Request, ServerMessage};

@@ -16,6 +16,7 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use bytes::{Buf, BufMut, Bytes};
+use callers::repeats::Answer;
 use futures_util::future::select;
 use futures_util::stream::{iter, once, unfold};
 use futures_util::{SinkExt, Stream, StreamExt};
@@ -34,7 +35,7 @@ use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::metadata::MetadataMap;
 
-use super::dedup::{self, Answer, Deduplicator, Fingerprint};
+use super::dedup::{self, Deduplicator};
 use super::{CLUSTER_KEY, unimplemented};
 use crate::transport::RemoteAddr;
 use crate::transport::upgrade::{Accepted, upgrade};
@@ -46,8 +47,6 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 const BEARER: &str = "Bearer";
 /// HTTP headers with this prefix become gRPC metadata. The prefix is stripped from their names.
 const METADATA_PREFIX: &str = "grpc-metadata-";
-/// The error for the copy of a write whose outcome is unknown.
-const ANSWER_LOST: &str = "kvorum: this request was made already, and its answer was lost";
 
 #[derive(Clone)]
 struct Gateway {
@@ -127,21 +126,21 @@ async fn answer_write(
 ) -> Response {
     let request = pin!(requests).next().await;
     let json = request.as_ref().and_then(|request| request.as_ref().ok());
-    let fingerprint = json.and_then(|json| Fingerprint::of(call, head.metadata(), json));
+    if let Some(refusal) = json.and_then(|json| deduplicator.refusal(json)) {
+        return response_of(refusal);
+    }
+    let fingerprint = json.and_then(|json| dedup::fingerprint(call, head.metadata(), json));
     let lines = invoke(grpc, call, head, iter(request));
     let Some(fingerprint) = fingerprint else { return respond(lines.await) };
     let write = async {
         match lines.await {
-            Ok(lines) => {
-                Answer { status: StatusCode::OK, json: lines.collect::<String>().await.into() }
+            Ok(lines) => Answer { code: 0, text: lines.collect().await },
+            Err(Refusal { status, .. }) => {
+                Answer { code: status.code() as i32, text: status.message().into() }
             }
-            Err(refusal) => refusal.answer(),
         }
     };
-    match deduplicator.once(fingerprint, write).await {
-        Some(answer) => answer.into_response(),
-        None => refuse(&Status::unavailable(ANSWER_LOST).into()),
-    }
+    response_of(deduplicator.once(fingerprint, write).await)
 }
 
 fn respond(lines: Result<impl Stream<Item = String> + Send + 'static, Refusal>) -> Response {
@@ -154,10 +153,14 @@ fn respond(lines: Result<impl Stream<Item = String> + Send + 'static, Refusal>) 
     }
 }
 
-impl IntoResponse for Answer {
-    fn into_response(self) -> Response {
-        (self.status, [(CONTENT_TYPE, "application/json")], self.json).into_response()
-    }
+fn response_of(Answer { code, text }: Answer) -> Response {
+    json_response(code, if code == 0 { text } else { error_json(code, &text) })
+}
+
+fn json_response(code: i32, json: String) -> Response {
+    let status = StatusCode::from_u16(http_status(code));
+    let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    (status, [(CONTENT_TYPE, "application/json")], json).into_response()
 }
 
 /// An error in place of a result.
@@ -181,12 +184,6 @@ impl Refusal {
             true => stream_error_json(code, text),
             false => error_json(code, text),
         }
-    }
-
-    fn answer(&self) -> Answer {
-        let status = StatusCode::from_u16(http_status(self.status.code() as i32));
-        let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        Answer { status, json: self.json().into() }
     }
 }
 
@@ -331,7 +328,7 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
 }
 
 fn refuse(refusal: &Refusal) -> Response {
-    refusal.answer().into_response()
+    json_response(refusal.status.code() as i32, refusal.json())
 }
 
 /// Translates between the caller's JSON and the service's protobuf.

@@ -2,6 +2,7 @@
 
 import { Host } from '../../host/host.js';
 import { snapshot } from '../../host/snapshot.js';
+import { Repeats } from '../../http/repeats.js';
 import { loadSidecar } from './modules.js';
 import { Services } from './services.js';
 
@@ -14,7 +15,7 @@ import { Services } from './services.js';
  * Creates a host that is not started, and its services.
  *
  * @param {Exports} wasm
- * @param {{ files: SqlFiles, sleeps?: boolean, quotaBytes?: number }} options
+ * @param {{ files: SqlFiles, member: string, sleeps?: boolean, quotaBytes?: number }} options
  *   the member's options
  * @param {EventLoop} loop
  * @param {(message: Message) => void} emit gets all messages of
@@ -27,7 +28,8 @@ export function hostWithServices(wasm, options, loop, emit) {
     if (message.type === 'answer') services.hear(message);
     else emit(message);
   });
-  const services = new Services(host, (/** @type {any} */ call) =>
+  const repeats = new Repeats(() => wasm, options.member);
+  const services = new Services(host, repeats, (/** @type {any} */ call) =>
     snapshot(loadSidecar, call, 'json', () => loop.nextStep()),
   );
   return { host, services };

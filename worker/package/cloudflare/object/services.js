@@ -4,7 +4,6 @@
 import { RESERVE_SESSION, WATCHES_PER_SESSION } from '../../generated/constants.js';
 import { JSON_TYPE, errorResponse, line, values } from '../../http/json.js';
 import { withClientUrl } from '../../http/members.js';
-import { Repeats } from '../../http/repeats.js';
 import {
   MEMBER_LIST, PROBES, REQUEST_BYTES, SNAPSHOT, bearerToken, ownCookie, protocolToken,
 } from '../../http/routes.js';
@@ -30,14 +29,15 @@ export class Services {
   #host;
   #snapshot;
   #backups = new Backups();
-  #repeats = new Repeats();
+  #repeats;
   #last = CALLS;
   #held = 0; // bytes of the requests that are being read or answered
   #calls = new Map(); // who waits for an answer, by its number
   #streams = new Map(); // who hears of watches, by session
 
   // `snapshot(call)` yields the answers of a backup in JSON: see worker/package/host/snapshot.js.
-  constructor(host, snapshot) {
+  constructor(host, repeats, snapshot) {
+    this.#repeats = repeats;
     this.#snapshot = snapshot;
     this.#host = host;
   }

@@ -1,37 +1,34 @@
-// Caches the answers to recent writes by HTTP, so that a request which arrives twice is applied
-// once. client/request-id.js explains how that happens. The cache is in memory. For `increment` and
-// `take`, where a second run would count twice or lose a value, a stored receipt also survives a
-// restart.
+// Applies a write by HTTP once, if its request arrives twice. client/request-id.js explains how that
+// happens. The table of recent writes is in memory. For an increment and a swap (client/swaps.js),
+// whose second run would count twice or lose a value, a stored receipt also survives a restart.
 
 import { INCREMENT } from '../../client/counter.js';
-import { KeptAnswers, checksum } from '../../http/repeats.js';
-import { parseRequest } from './calls.js';
+import { isSwap } from '../../client/swaps.js';
+import { WRITE } from '../../client/ttl.js';
+import { RunningWrites } from '../../http/repeats.js';
+import { isBroken } from '../object/instances.js';
+import { TXN, parseRequest } from './calls.js';
 
+/** @import { Exports as Wasm, RecentWrites } from '../../generated/kvorum_worker.js' */
 /** @import { Answer, Caller } from './calls.js' */
 /** @import { Receipts } from './receipts.js' */
 
-/** The cache is global, so that its limits apply to all stores of an isolate together. */
-const kept = new KeptAnswers();
-
 /**
- * Whether a request is that of `increment` or `take`.
+ * The stores of an isolate share an instance, and so the limits of one table.
  *
- * @param {string} body
+ * @type {WeakMap<Wasm, RecentWrites>}
  */
-function needsReceipt(body) {
-  const request = parseRequest(body);
-  return INCREMENT in request || (request.prev_kv === true && !('value' in request));
-}
+const tables = new WeakMap();
 
 /** Deduplicates the writes of one running store. */
 export class Answered {
-  /** @type {Map<string, Promise<Answer>>} */
-  #pending = new Map();
+  #writes;
   #receipts;
   #storage;
 
-  /** @param {Receipts} receipts @param {ObjectState['storage']} storage */
-  constructor(receipts, storage) {
+  /** @param {() => Wasm} instance @param {Receipts} receipts @param {ObjectState['storage']} storage */
+  constructor(instance, receipts, storage) {
+    this.#writes = new RunningWrites((use) => withTable(instance(), use));
     this.#storage = storage;
     this.#receipts = receipts;
   }
@@ -40,31 +37,21 @@ export class Answered {
    * Runs a call, unless this caller has made it before.
    *
    * @param {Caller} caller
-   * @param {{ id: string, path: string, request: string }} write
+   * @param {{ id: string, path: string, body: string, request: string }} write `request` is the
+   *   body without its ID
    * @param {() => Promise<Answer>} call
    */
-  async once(caller, { id, path, request }, call) {
+  async once(caller, { id, path, body, request }, call) {
     const { store, access, prefix, readPrefix, user } = caller;
     const callersId = JSON.stringify([id, store, access, prefix, readPrefix, user]);
-    const sum = checksum(path + request);
-    const name = callersId + sum;
-    const known = kept.get(name) ?? this.#pending.get(name);
-    if (known) return known;
-    const answer =
-      needsReceipt(request) && this.#receipts.hasSpareRows
-        ? this.#withReceipt(caller, callersId, sum, call)
-        : call();
-    this.#pending.set(name, answer);
-    try {
-      const given = await answer;
-      // Cache the answer only once the write is durable, because the cache outlives an object whose
-      // commit fails.
+    return this.#writes.once([path, callersId], body, async () => {
+      const answer = await (needsReceipt(path, request) && this.#receipts.hasSpareRows
+        ? this.#withReceipt(caller, callersId, checksum(path + request), call)
+        : call());
+      // The table outlives an object whose commit fails, so it gets only durable writes.
       await this.#storage.sync();
-      kept.keep(name, given);
-      return given;
-    } finally {
-      this.#pending.delete(name);
-    }
+      return answer;
+    });
   }
 
   /**
@@ -84,4 +71,39 @@ export class Answered {
     const { sum: savedSum = sum, ...answer } = saved;
     return savedSum === sum ? answer : call();
   }
+}
+
+/**
+ * @template T
+ * @param {Wasm} wasm
+ * @param {(table: RecentWrites, wasm: Wasm) => T} use
+ */
+function withTable(wasm, use) {
+  if (isBroken(wasm)) return undefined;
+  // If the call is killed or panics, the flag stays set, which marks the instance as broken.
+  wasm.isInCall = true;
+  const table = tables.get(wasm) ?? new wasm.RecentWrites(true);
+  tables.set(wasm, table);
+  const result = use(table, wasm);
+  wasm.isInCall = false;
+  return result;
+}
+
+/** @param {string} path @param {string} body */
+function needsReceipt(path, body) {
+  const request = parseRequest(body);
+  return INCREMENT in request || isSwap(path, request) || isSwap(TXN, request[WRITE] ?? {});
+}
+
+/**
+ * FNV-1a, which receipts store. It tells two requests with one ID apart, and needs no strength: a
+ * caller harms only itself.
+ *
+ * @param {string} text
+ */
+function checksum(text) {
+  let sum = 0x811c9dc5;
+  for (let at = 0; at < text.length; at += 1)
+    sum = Math.imul(sum ^ text.charCodeAt(at), 0x01000193);
+  return sum;
 }

@@ -156,7 +156,7 @@ export class Running {
     this.ctx = ctx;
     this.env = env;
     this.loop = loop;
-    this.#answered = new Answered(this.receipts, ctx.storage);
+    this.#answered = new Answered(() => this.wasm, this.receipts, ctx.storage);
     this.wasm = wasm;
     this.fields = saved ?? newFields(name);
     this.#exists = Boolean(saved);
@@ -251,7 +251,7 @@ export class Running {
     const { id, request } = splitId(body);
     const call = () => this.#call(caller, path, request, deadline);
     const mayBeCopy = id && isWrite(this.wasm, path, request);
-    return mayBeCopy ? this.#answered.once(caller, { id, path, request }, call) : call();
+    return mayBeCopy ? this.#answered.once(caller, { id, path, body, request }, call) : call();
   }
 
   /** @param {Caller} caller @param {string} path @param {string} body */
