@@ -157,7 +157,7 @@ export class Entrance {
   }
 
   /**
-   * A rejected member gives up its data, and an invitation may be revoked. So only a member's key is
+   * A rejected member stops for good, and an invitation may be revoked. So only a member's key is
    * judged without catching up.
    *
    * @param {number} conn
