@@ -97,7 +97,8 @@ export class Workerd {
     return join(this.dir, 'objects');
   }
 
-  run() {
+  run(env = {}) {
+    Object.assign(this.#env, env);
     const args = ['serve', '--experimental', join(this.dir, 'local.capnp'),
       `--socket-addr=http=127.0.0.1:${this.port}`,
       `--directory-path=files=${need('KVORUM_SITE')}`,

@@ -7,6 +7,8 @@ import { archived } from '../lib/archive.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
+const MEMBERS = ['1', '2', '3'];
+
 const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
 
 /** Stubs the folder picker, which Playwright cannot operate, to return a folder in OPFS. */
@@ -48,6 +50,33 @@ scene(
       'archiving to stop',
       async () => !/archived/.test(await hub.etcdctl.run('endpoint', 'status')),
     );
+  },
+  { chromium: 'only Chromium lets a page pick a folder' },
+);
+
+scene(
+  'no empty cluster forms beside the folder of a wiped one',
+  async (stage) => {
+    const hub = await stage.hub();
+    const tab = await (await stage.browser(hub)).open('/');
+    await tab.leader();
+    await stubFolderPicker(tab);
+    await tab.section('Data');
+    await press(tab, 'Choose a folder');
+    await archived(hub);
+    await press(tab, 'Wipe');
+    await press(tab, 'Wipe it');
+    for (const name of MEMBERS) await tab.member(name, { role: 'stopped' });
+    await tab.section('Data');
+    await tab.says('[data-deed=archive]', /an empty folder of your choice/);
+
+    await press(tab, 'Choose a folder');
+    await tab.says('[data-deed=archive]', /picked/);
+    for (const name of MEMBERS) await tab.press(name, 'Run here');
+    await tab.says('body', /holds the data of cluster/);
+    await tab.section('Data');
+    await press(tab, 'Stop archiving');
+    await tab.leader();
   },
   { chromium: 'only Chromium lets a page pick a folder' },
 );

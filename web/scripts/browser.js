@@ -136,7 +136,14 @@ async function start(options) {
     post({ type: 'failed', reason, restart: !(error instanceof DataRefused) });
     return;
   }
-  await startConverting(run, () => isConverted(options)).catch(fail);
+  const begin = () => (options.archives ? checkArchive(options).then(run) : run());
+  await startConverting(begin, () => isConverted(options)).catch(fail);
+}
+
+// A new cluster of one forms at once, so it first looks for data in its archive.
+async function checkArchive(options) {
+  if (options.members.length > 1 || options.joins || !wasm.isNew(options, disk)) return;
+  await (await openSidecar()).checkUnused();
 }
 
 // `backup` is the history of a branch, or a `Backup` of restore.js.
@@ -151,6 +158,7 @@ async function restore(options) {
 function run() {
   pausing = false;
   host.run(disk);
+  if (startOptions.archives) archive();
 }
 
 function resume() {
@@ -177,10 +185,12 @@ async function isConverted(options) {
   return converted;
 }
 
+const openSidecar = async () => (await import('./folder.js')).openSidecar(startOptions.cluster);
+
 // Archives into the folder that the user has chosen, or stops archiving if there is none.
 async function archive() {
   try {
-    const sidecar = await (await import('./folder.js')).openSidecar(startOptions.cluster);
+    const sidecar = await openSidecar();
     if (host.runs) host.attach(sidecar);
   } catch (error) {
     console.warn('kvorum: the archive could not be opened:', error);

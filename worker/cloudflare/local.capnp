@@ -45,6 +45,7 @@ const kvorum :Workerd.Worker = (
     (name = "ARCHIVE_KEEP", fromEnvironment = "KVORUM_ARCHIVE_KEEP"),
     (name = "ARCHIVE_KEY", fromEnvironment = "KVORUM_ARCHIVE_KEY"),
     (name = "ARCHIVE_RESTORE", fromEnvironment = "KVORUM_ARCHIVE_RESTORE"),
+    (name = "ARCHIVE_RESTORE_USERS", fromEnvironment = "KVORUM_ARCHIVE_RESTORE_USERS"),
     (name = "AWS_ACCESS_KEY_ID", fromEnvironment = "AWS_ACCESS_KEY_ID"),
     (name = "AWS_SECRET_ACCESS_KEY", fromEnvironment = "AWS_SECRET_ACCESS_KEY"),
     (name = "AWS_SESSION_TOKEN", fromEnvironment = "AWS_SESSION_TOKEN"),

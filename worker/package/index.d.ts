@@ -910,6 +910,8 @@ export interface ArchiveOptions {
   key?: string | Uint8Array;
   /** The moment with which a cluster without data begins: a revision, a time, or the newest one. */
   restore?: boolean | number | bigint | string | Date;
+  /** Whose users, passwords and roles it restores: by default the archive's newest, or those of that moment. */
+  restoreUsers?: 'newest' | 'moment';
 }
 
 /** The options of `connect`. */

@@ -17,10 +17,10 @@ fn log_options(options: &Options) -> Result<LogOptions, JsError> {
     Ok(options.log(&config))
 }
 
-/// Whether no member has used this directory yet. Throws if its log is lost.
+/// Whether this directory has neither a cluster nor data. Throws if its log is lost.
 #[wasm_bindgen(js_name = isNew)]
 pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
-    Ok(Log::open_unless_lost(disk.clone(), log_options(options)?)?.1.slots.is_empty())
+    Ok(restored::is_blank(&Log::open_unless_lost(disk.clone(), log_options(options)?)?.1))
 }
 
 /// Writes the store of a new directory, part by part. The first store file must be open already,
@@ -121,7 +121,7 @@ fn begin(
     log: (Log<Disk>, Recovered),
     digest: impl FnOnce() -> Result<u64, JsError>,
 ) -> Result<(), JsError> {
-    if !log.1.slots.is_empty() {
+    if !restored::is_blank(&log.1) {
         return Ok(());
     }
     let config = options.config().map_err(|error| JsError::new(&error))?;

@@ -17,6 +17,7 @@ Both can follow another cluster, and archive their changes:
   --archive-key-file FILE   encrypt the archive with the key in this file
   --archive-restore         without data, begin with the newest moment of the archive
   --archive-restore-at WHEN or with this revision, or time in UTC
+  --archive-restore-users WHOSE  newest, or moment for the users and passwords of that time [newest]
 `;
 
 const WITH_VALUE = [
@@ -31,6 +32,7 @@ const WITH_VALUE = [
   'archive-keep',
   'archive-key-file',
   'archive-restore-at',
+  'archive-restore-users',
 ];
 
 export const SIDECAR_FLAGS = {
@@ -73,6 +75,7 @@ export function sidecarOptions(values) {
       keep: flag('archive-keep'),
       ...(flag('archive-key-file') !== undefined && { key: file('archive-key-file') }),
       restore: flag('archive-restore-at') ?? flag('archive-restore'),
+      restoreUsers: flag('archive-restore-users'),
     },
   };
 }

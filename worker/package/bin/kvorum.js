@@ -11,6 +11,7 @@ import { open } from '../node/index.js';
 import { wasmModule } from '../node/parts.js';
 import { openSidecar } from '../node/sidecar.js';
 import { fail, runMember } from '../node/program.mjs';
+import { dataDir } from './data-dir.js';
 import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions, version } from './flags.js';
 
 const USAGE = `etcd in Node, for etcdctl and every other client.
@@ -36,7 +37,7 @@ Or one member of a cluster whose others are elsewhere, which says what happens t
 ${SIDECAR_USAGE}`;
 
 const OPTIONS = {
-  'data-dir': { type: 'string', default: 'default.kvorum' },
+  'data-dir': { type: 'string' },
   'listen-client-urls': { type: 'string', default: 'http://127.0.0.1:2379' },
   members: { type: 'string' },
   'in-memory': { type: 'boolean', default: false },
@@ -64,6 +65,11 @@ const values = args();
 if (values.help || values.version) {
   process.stdout.write(values.help ? USAGE : version());
   process.exit(0);
+}
+try {
+  values['data-dir'] = dataDir(values);
+} catch (error) {
+  fail(error.message);
 }
 if (values.relay) {
   if (!globalThis.WebSocket) {

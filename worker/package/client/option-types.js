@@ -56,5 +56,10 @@ export const SIGNAL = optionType(
   (value) => typeof value?.addEventListener === 'function' && 'aborted' in value,
 );
 
+/** Whose users a restore from an archive takes. */
+export const RESTORED_USERS = /* @__PURE__ */ optionType("'newest' or 'moment'", (value) =>
+  ['newest', 'moment'].includes(value),
+);
+
 /** Accepts any value, for an option that its function checks itself, with a more specific error. */
 export const CHECKED_LATER = optionType('anything', () => true);

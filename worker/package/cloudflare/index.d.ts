@@ -164,9 +164,10 @@ export interface StoreClient extends Client {
   archive(): Promise<{ revision: number }>;
   /**
    * Replaces all data by a moment in the archive: by default the newest one of this store. `during`
-   * leaves out the histories that a later restore or deletion has begun.
+   * leaves out the histories that a later restore or deletion has begun. The store gets the archive's
+   * newest users, passwords and roles, unless `users` is `'moment'`.
    */
-  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string } & ReplaceOptions): Promise<Restored>;
+  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string; users?: 'newest' | 'moment' } & ReplaceOptions): Promise<Restored>;
   /**
    * Deletes the store with all its data. Its archive stays. Resolves to `{ archiveError: string }` if it
    * was allowed to lose the last changes, and otherwise to undefined. The result also passes for `void`.

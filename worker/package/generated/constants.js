@@ -86,6 +86,7 @@ export const FromSidecar = {
   Reply: 4,
   Archived: 5,
   Status: 6,
+  ArchiveCheck: 7,
 };
 
 // crates/member/node

@@ -406,12 +406,14 @@ export class Host {
 
   // As `run`, with a sidecar if there is one. A member of a new cluster may begin with its archive.
   async runWith(disk, sidecar) {
-    const { joins, invitation, members } = this.#options;
+    const { joins, invitation, members, isFirstOfAll } = this.#options;
     if (sidecar && !joins && !invitation && this.#module.isNew(this.#options, disk)) {
       const store = new this.#module.Restore(this.#options, disk);
       try {
         const token = await sidecar.restore(members.length === 1, store);
         if (token) this.#module.beginLog({ ...this.#options, token }, disk, store.finish());
+        // Any other member may be about to join a cluster, so it checks while it runs.
+        else if (members.length === 1 || isFirstOfAll) await sidecar.checkUnused();
       } finally {
         store.free();
       }

@@ -9,6 +9,7 @@ import {
   FUNCTION,
   NUMBER,
   OBJECT,
+  RESTORED_USERS,
   TEXT,
   either,
   optionType,
@@ -67,4 +68,5 @@ export const ARCHIVE_OPTIONS = {
   keep: TEXT,
   key: protecting(CHECKED_LATER, 'to write the archive in the clear'),
   restore: CHECKED_LATER,
+  restoreUsers: RESTORED_USERS,
 };

@@ -111,6 +111,8 @@ async function start(platform, options, names, asGuest, ready) {
   const module = await platform.module(wasm);
   // In a browser, another tab may have changed it since this one has opened the directory.
   const retention = await readRetention(platform, dir);
+  // The first member starts alone, so without a folder of the second there is no cluster to join.
+  const isNew = archive && (dir === undefined || !(await platform.names(dir)).includes(names[1]));
   const members = names.map(() => (apart ? platform.thread(thread) : here(platform)));
   let cluster;
   try {
@@ -130,6 +132,7 @@ async function start(platform, options, names, asGuest, ready) {
         interactive: options.interactive,
         follow,
         archive,
+        isFirstOfAll: isNew && place === 0,
         invitationRefusal: options.listen ? NO_RELAY : undefined,
         ...asGuest,
       },

@@ -12,6 +12,23 @@ const OF_A_SERVER = /^((log|store)-\d{8}|owns-member|member)$/;
 const MEMBER_FOLDER = /^[1-9]$/;
 
 /**
+ * Throws if a single member, which keeps its files in `dir` itself, would begin beside the data of
+ * etcd, of a restore, or of `open`.
+ *
+ * @param {string} dir
+ * @param {string[]} names what the directory has
+ */
+export function checkNoOtherData(dir, names) {
+  const found = names.find((name) => /^(member|members-\d+)$/.test(name));
+  if (!found || names.some((name) => /^log-\d{8}$/.test(name))) return;
+  const program = found === 'member' ? '`kvorum server`' : '`npx kvorum` without --relay';
+  throw new Error(
+    `${dir} has data in \`${found}\`, which this member would ignore: start ${program} on it, ` +
+      'or choose another directory',
+  );
+}
+
+/**
  * Throws if a cluster of `count` members must not begin in a directory.
  *
  * @param {string} dir

@@ -1,9 +1,11 @@
 // Runs a member in Node as a program, which prints its events as lines of JSON. `member.mjs` uses
 // it with a built site, and `npx kvorum --relay` with the npm package.
 
+import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 
 import { startConverting, startHost } from '../host/lifecycle.js';
+import { checkNoOtherData } from '../host/unused-directory.js';
 import { NodeFiles } from './files.mjs';
 
 /**
@@ -108,6 +110,7 @@ export async function runMember(parts, args) {
 /** @param {string} dir */
 async function open(dir) {
   try {
+    if (existsSync(dir)) checkNoOtherData(dir, readdirSync(dir));
     return await NodeFiles.open(resolve(dir));
   } catch (error) {
     return fail(`cannot use the data directory: ${reason(error)}`);

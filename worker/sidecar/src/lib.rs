@@ -22,7 +22,7 @@ use api::sidecar::{FromSidecar, SidecarTasks, ToSidecar};
 use api::{Bytes, Message as _};
 use js_sys::Promise;
 use send_wrapper::SendWrapper;
-use sidecar::archive::{self, RestorePoint};
+use sidecar::archive::{self, RestorePoint, Users};
 use sidecar::follow::Source;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::future_to_promise;
@@ -69,6 +69,7 @@ pub struct Sidecar {
     restore: Option<RestorePoint>,
     /// Whether `restore` was given relative to the current time, such as `10m`.
     restore_is_relative: bool,
+    users: Users,
     running: Option<Rc<sidecar::Sidecar>>,
 }
 
@@ -84,11 +85,13 @@ impl Sidecar {
         log::start();
         let restore_is_relative = archive.as_ref().is_some_and(ArchiveOptions::restore_is_relative);
         let invalid = |error: String| JsError::new(&error);
+        let users = archive.as_ref().map(ArchiveOptions::users).transpose().map_err(invalid)?;
         let limit = u64::from(memory_bytes);
         let follow = follow.map(|options| options.parse(limit)).transpose().map_err(invalid)?;
         let archive = archive.map(|options| options.parse(limit)).transpose().map_err(invalid)?;
         let (archive, restore) = archive.unzip();
-        Ok(Self { follow, archive, restore: restore.flatten(), restore_is_relative, running: None })
+        let (restore, users) = (restore.flatten(), users.unwrap_or_default());
+        Ok(Self { follow, archive, restore, restore_is_relative, users, running: None })
     }
 
     /// Keeps backups of the followed cluster, and the keys that an import deletes, in the member's
@@ -108,11 +111,25 @@ impl Sidecar {
             let text = "members must restore the same point: give a revision or a time, not an age";
             return Promise::reject(&JsError::new(text).into());
         }
-        let (settings, restore_point) = (self.archive.clone(), self.restore);
+        let (wanted, users) = (self.archive.clone().zip(self.restore), self.users);
         future_to_promise(async move {
-            let Some(settings) = settings else { return Ok(JsValue::UNDEFINED) };
-            let found = restore::restore(&settings.archive, restore_point, is_alone, store).await;
+            let Some((settings, point)) = wanted else { return Ok(JsValue::UNDEFINED) };
+            let found = restore::restore(&settings.archive, point, users, store).await;
             Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
+        })
+    }
+
+    /// Rejects if the archive has data or cannot be read. A host calls this before it starts all
+    /// members of a new, empty cluster.
+    #[wasm_bindgen(js_name = checkUnused)]
+    pub fn check_unused(&self) -> Promise {
+        let settings = self.archive.clone();
+        future_to_promise(async move {
+            if let Some(settings) = settings {
+                let checked = settings.archive.check_unused().await;
+                checked.map_err(|error| JsError::new(&format!("{error:#}")))?;
+            }
+            Ok(JsValue::UNDEFINED)
         })
     }
 
@@ -120,12 +137,13 @@ impl Sidecar {
     /// Leaves out the histories that began after `during_ms`. Resolves to whether there was any.
     #[wasm_bindgen(js_name = restoreStore)]
     pub fn restore_store(&self, store: Store, during_ms: Option<f64>) -> Promise {
-        let (settings, point) =
-            (self.archive.clone(), self.restore.unwrap_or(RestorePoint::Newest));
+        let (settings, users) = (self.archive.clone(), self.users);
+        let point = self.restore.unwrap_or(RestorePoint::Newest);
         future_to_promise(async move {
             let settings = settings.ok_or_else(|| JsError::new("there is no archive"))?;
             let during_ms = during_ms.map(|time_ms| time_ms as u64);
-            let found = restore::restore_store(&settings.archive, point, during_ms, store).await;
+            let found =
+                restore::restore_store(&settings.archive, point, during_ms, users, store).await;
             Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
         })
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use send_wrapper::SendWrapper;
-use sidecar::archive::{self, Archive, Key, RestorePoint, parse_keep, parse_moment};
+use sidecar::archive::{self, Archive, Key, RestorePoint, Users, parse_keep, parse_moment};
 use sidecar::follow::{self, Source};
 use units::duration::parse_duration;
 use wasm_bindgen::prelude::*;
@@ -59,6 +59,10 @@ extern "C" {
     /// The revision, time or age that a new cluster restores, or `true` for the latest revision.
     #[wasm_bindgen(method, getter)]
     fn restore(this: &ArchiveOptions) -> Option<String>;
+
+    /// The users that a restore takes: `newest` or `moment`.
+    #[wasm_bindgen(method, getter, js_name = restoreUsers)]
+    fn restore_users(this: &ArchiveOptions) -> Option<String>;
 }
 
 impl FollowOptions {
@@ -84,6 +88,11 @@ impl ArchiveOptions {
     /// Whether the restore point is relative to the current time, such as `10m`.
     pub(crate) fn restore_is_relative(&self) -> bool {
         self.restore().is_some_and(|point| parse_duration(&point).is_ok())
+    }
+
+    /// The users that a restore takes.
+    pub(crate) fn users(&self) -> Result<Users, String> {
+        self.restore_users().map_or(Ok(Users::default()), |text| text.parse())
     }
 
     /// Returns the settings and the restore point.

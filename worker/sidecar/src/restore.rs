@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use backup::Metadata;
 use js_sys::{Date, Function, Promise};
 use send_wrapper::SendWrapper;
-use sidecar::archive::{Archive, Rebuilt, RestorePoint, Sink};
+use sidecar::archive::{Archive, Rebuilt, RestorePoint, Sink, Users};
 use units::progress::{Amount, Meter, Output};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -104,15 +104,13 @@ pub(crate) fn now() -> Duration {
 /// Returns the token of the new cluster; `None` if there is nothing to restore.
 pub(crate) async fn restore(
     archive: &Archive,
-    point: Option<RestorePoint>,
-    is_alone: bool,
+    point: RestorePoint,
+    users: Users,
     store: Store,
 ) -> Result<Option<String>> {
-    let Some((cluster, point)) = archive.to_restore(point, is_alone).await?.zip(point) else {
-        return Ok(None);
-    };
+    let Some(cluster) = archive.to_restore(point).await? else { return Ok(None) };
     let mut sink = JsSink::new(store);
-    let rebuilt = archive.rebuild(&cluster, point, &mut sink).await?;
+    let rebuilt = archive.rebuild(&cluster, point, users, &mut sink).await?;
     sink.finish(rebuilt).await?;
     Ok(Some(restored_token(&cluster)))
 }
@@ -122,10 +120,11 @@ pub(crate) async fn restore_store(
     archive: &Archive,
     point: RestorePoint,
     during_ms: Option<u64>,
+    users: Users,
     store: Store,
 ) -> Result<bool> {
     let mut sink = JsSink::new(store);
-    match archive.rebuild_store(point, during_ms, &mut sink).await? {
+    match archive.rebuild_store(point, during_ms, users, &mut sink).await? {
         Some(rebuilt) => sink.finish(rebuilt).await.map(|()| true),
         None => Ok(false),
     }

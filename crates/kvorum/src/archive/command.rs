@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use archive::{Moment, RestorePoint};
 use clap::{Parser, Subcommand};
-use sidecar::archive::{Archive, format_time, parse_moment};
+use sidecar::archive::{Archive, Users, format_time, parse_moment};
 use tracing::{Event, Level};
 use tracing_subscriber::Registry;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
@@ -75,6 +75,10 @@ struct RestoreArgs {
     /// 2026-12-31T23:59:00+01:00, or how long ago, such as 10m [default: the latest revision]
     #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
     at: Option<RestorePoint>,
+    /// Whose users, passwords and roles to restore: `newest`, or `moment` for those of that point
+    /// in time, even if they were deleted or changed later. Authentication stays on with both
+    #[arg(long, value_name = "WHOSE", default_value = "newest")]
+    users: Users,
     /// Increase the revision by this number, so that clients never see it decrease
     #[arg(long, value_name = "N", default_value_t = 0, requires = "mark_compacted",
         value_parser = clap::value_parser!(i64).range(0..))]
@@ -161,7 +165,7 @@ async fn restore(args: &RestoreArgs) -> Result<()> {
         }
         (None, None) => bail!("specify a file or --data-dir"),
     };
-    let rebuilt = archive.rebuild(&cluster, point, &mut destination).await?;
+    let rebuilt = archive.rebuild(&cluster, point, args.users, &mut destination).await?;
     let Moment { time_ms, revision } = rebuilt.moment;
     let bumped = ctl::bump_revision(revision, args.bump_revision).map_err(anyhow::Error::msg)?;
     destination.finish(rebuilt, args.mark_compacted.then_some(bumped))?;

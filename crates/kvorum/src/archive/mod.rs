@@ -97,22 +97,33 @@ impl KeyArgs {
 }
 
 impl ArchiveArgs {
+    /// Whether an archive is configured.
+    pub(crate) fn is_set(&self) -> bool {
+        self.archive.is_some()
+    }
+
     /// Opens the archive, if one is configured, and restores from it if the flags ask for that.
-    /// `is_alone` is `None` unless this member is about to form a new cluster; it is true if the
-    /// member is the only initial one.
+    /// `is_alone` is `None` unless this member has no data and may form a new cluster; it is true
+    /// if the member is the only initial one. `clear` makes room in `dir` for a restore.
     pub(crate) async fn open(
         &self,
         dir: &Path,
         is_alone: Option<bool>,
+        clear: impl FnOnce(&Path) -> Result<()>,
     ) -> Result<Option<Settings>> {
         let Some(url) = &self.archive else { return Ok(None) };
         let archive = self.key.open(url).context("--archive")?;
-        let point = self.archive_restore.then_some(RestorePoint::Newest);
-        if let Some(is_alone) = is_alone {
-            let source = self.key.find(archive.clone()).await?;
-            if let Some(cluster) = source.to_restore(point, is_alone).await? {
-                restore::restore_newest(&source, &cluster, dir).await?;
+        match is_alone {
+            Some(_) if self.archive_restore => {
+                let source = self.key.find(archive.clone()).await?;
+                if let Some(cluster) = source.to_restore(RestorePoint::Newest).await? {
+                    clear(dir)?;
+                    restore::restore_newest(&source, &cluster, dir).await?;
+                }
             }
+            Some(true) => self.key.find(archive.clone()).await?.check_unused().await?,
+            // One of several members may be about to join the others. Its sidecar checks.
+            Some(false) | None => {}
         }
         let origin = crate::restored::origin(dir);
         Ok(Some(Settings {

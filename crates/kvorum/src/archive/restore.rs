@@ -8,7 +8,7 @@ use api::{Code, Error, Message as _};
 use archive::{Rebuilt, RestorePoint};
 use backup::{Metadata, Source as _};
 use ctl::File as _;
-use sidecar::archive::{Archive, Sink, format_time};
+use sidecar::archive::{Archive, Sink, Users, format_time};
 use sidecar::follow::Spool as _;
 use units::progress::{Amount, Output};
 
@@ -132,7 +132,8 @@ fn write_backup(
 /// Creates a data directory from the latest archived revision of a cluster.
 pub(super) async fn restore_newest(archive: &Archive, cluster: &str, dir: &Path) -> Result<()> {
     let mut destination = Destination::directory(dir, cluster, None, Output::Log)?;
-    let rebuilt = archive.rebuild(cluster, RestorePoint::Newest, &mut destination).await?;
+    let rebuilt =
+        archive.rebuild(cluster, RestorePoint::Newest, Users::Newest, &mut destination).await?;
     let (revision, time) = (rebuilt.moment.revision, format_time(rebuilt.moment.time_ms));
     destination.finish(rebuilt, None)?;
     tracing::warn!("restored revision {revision} of cluster {cluster}, from {time}");

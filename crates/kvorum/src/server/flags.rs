@@ -499,9 +499,9 @@ impl ServerArgs {
 }
 
 impl Settings {
-    /// Whether this is the first start of a member that forms a cluster.
+    /// Whether this member has no data yet, and may form a cluster.
     pub(super) fn is_new(&self) -> bool {
-        !self.membership.joins && is_new(&self.data_dir)
+        !self.membership.joins && (is_new(&self.data_dir) || member_dir::is_blank(&self.data_dir))
     }
 
     /// Replaces port 0 in the advertised URLs by the port at which the member listens.

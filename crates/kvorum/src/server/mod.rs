@@ -114,8 +114,13 @@ where
     args.check_no_data_is_overlooked()?;
     args.discover().await?;
     let mut settings = args.settings()?;
-    let is_alone = settings.is_new().then_some(settings.initial.len() == 1);
-    let archive = args.archive.open(&settings.data_dir, is_alone).await?;
+    let is_alone =
+        (args.archive.is_set() && settings.is_new()).then_some(settings.initial.len() == 1);
+    let archive = args.archive.open(&settings.data_dir, is_alone, member_dir::wipe_blank).await?;
+    if is_alone.is_some() {
+        // A restore may have replaced `member`.
+        member_dir::prepare(&settings.data_dir)?;
+    }
     let site = Site::or_embedded(args.site.as_ref());
     let build = site.build()?;
     let (client_ports, peer_port) = ports::bind_all(&args, &mut settings).await?;

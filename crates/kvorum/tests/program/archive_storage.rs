@@ -74,9 +74,8 @@ async fn a_service_that_refuses_conditions_is_used_without_them() {
     });
     let server = archive_one_put(bucket.archive(lone_server(), "s3://bucket")).await;
     assert!(server.printed().contains("refuses conditional writes"), "{}", server.printed());
-    let printed = restore(&bucket.env(), "s3://bucket", &["--at", "2999-01-01T00:00:00+01:00"]);
+    let printed = restore(&bucket.env(), "s3://bucket", &[]);
     assert!(printed.starts_with("restored revision 2,"), "{printed}");
-    assert!(printed.contains("Warning: 2998-12-31T23:00:00Z is in the future"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

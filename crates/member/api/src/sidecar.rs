@@ -54,6 +54,8 @@ one_of! {
         Archived(Archived) = 5,
         /// The lines that the sidecar adds to the member's status.
         Status(StatusLines) = 6,
+        /// Whether the archive lets this member form a new cluster.
+        ArchiveCheck(ArchiveCheck) = 7,
     }
 }
 
@@ -64,7 +66,7 @@ pub struct SidecarTasks {
     #[prost(bool, tag = "1")]
     pub follows: bool,
     /// Whether the sidecar writes an archive. The node then deletes compacted history only once it
-    /// is archived.
+    /// is archived, and forms a new cluster with others only after an [`ArchiveCheck`].
     #[prost(bool, tag = "2")]
     pub archives: bool,
 }
@@ -109,6 +111,17 @@ pub struct MemberState {
     /// A fingerprint of the followed prefix; `None` if it is not recorded yet.
     #[prost(fixed64, optional, tag = "12")]
     pub prefix: Option<u64>,
+    /// Whether the member is one of several initial members, and has neither a cluster nor data.
+    #[prost(bool, tag = "13")]
+    pub is_founding: bool,
+}
+
+/// What the sidecar of a [founding](MemberState::is_founding) member has found in the archive.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct ArchiveCheck {
+    /// Why no new cluster may form, for the user; `None` if the archive has no data.
+    #[prost(string, optional, tag = "1")]
+    pub refusal: Option<String>,
 }
 
 /// A message of a client.

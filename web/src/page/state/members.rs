@@ -341,9 +341,6 @@ impl Page {
                 self.restoring.end(None);
                 self.bind_if_free(Some(cluster));
                 spawn_local(self.list_directories());
-                if self.archive_folder.is_chosen() {
-                    self.hosting.send_to_worker(name, &ToWorker::Archive(true));
-                }
             }
             FromWorker::Storage(storage) => {
                 if storage == Storage::Files {

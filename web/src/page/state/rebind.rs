@@ -49,7 +49,14 @@ impl Page {
             Rebind::Restore => {
                 restore::step("swap").await.map(|new| self.restoring.backup.set_value(new))
             }
-            Rebind::New | Rebind::Wipe => self.remove_directories().await,
+            Rebind::New | Rebind::Wipe => {
+                // The folder has the old cluster's history, beside which no empty one would form.
+                let forgotten = match self.archive_folder.is_chosen() {
+                    true => self.archive_folder.change("forget").await,
+                    false => Ok(()),
+                };
+                self.remove_directories().await.and(forgotten)
+            }
         };
         self.unbind();
         self.list_directories().await;

@@ -45,6 +45,8 @@ export interface Env {
   ARCHIVE_KEY?: string;
   /** What a new cluster restores from the archive. */
   ARCHIVE_RESTORE?: string;
+  /** Whose users and passwords it restores: `newest`, which is the default, or `moment`. */
+  ARCHIVE_RESTORE_USERS?: string;
   /** A binding whose `fetch` reaches the followed cluster, such as a client certificate. */
   FOLLOW_BINDING?: Fetcher;
   /** A secret that clients must send as `Authorization: Bearer TOKEN`. */

@@ -48,6 +48,7 @@ export async function openSidecar(env, memoryBytes = MEMORY_BYTES) {
         keep: text('ARCHIVE_KEEP'),
         key: text('ARCHIVE_KEY') && new TextEncoder().encode(text('ARCHIVE_KEY')),
         restore: text('ARCHIVE_RESTORE'),
+        restoreUsers: text('ARCHIVE_RESTORE_USERS'),
       }
     : undefined;
   const { Sidecar } = await loadSidecar();

@@ -71,8 +71,9 @@ export async function archivedTime(env, { url }, name, time) {
  * @param {Settings} settings
  * @param {string} name
  * @param {string} [moment] the point in time to restore
+ * @param {string} [users] whose users to restore
  */
-export function sidecarFor(env, { url, keep, key }, name, moment) {
+export function sidecarFor(env, { url, keep, key }, name, moment, users) {
   const [, binding] = url.match(/^r2:\/\/([^/]+)/) ?? [];
   if (binding && !env[binding]?.put)
     throw new TypeError(`a store's archive names ${binding}, and r2_buckets has no such binding`);
@@ -81,6 +82,7 @@ export function sidecarFor(env, { url, keep, key }, name, moment) {
     ARCHIVE_KEEP: keep,
     ARCHIVE_KEY: key,
     ARCHIVE_RESTORE: moment,
+    ARCHIVE_RESTORE_USERS: users,
   };
   return openSidecar({ ...env, FOLLOW: '', ARCHIVE_INTERVAL: '', ...variables }, MEMORY_BYTES);
 }

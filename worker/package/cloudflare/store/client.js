@@ -10,7 +10,7 @@ import { Code, EtcdError } from '../../client/error.js';
 import { exportOf, signalOfFile, streamOf } from '../../client/export.js';
 import { loggedIn } from '../../client/login.js';
 import { LOGIN } from '../../client/known-options.js';
-import { CHECKED_LATER, FLAG, TEXT } from '../../client/option-types.js';
+import { CHECKED_LATER, FLAG, RESTORED_USERS, TEXT } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
 import { REAL_TIME } from '../../client/time.js';
 import { NEEDS_UPLOAD, SNAPSHOT, checkName, resultOf } from './calls.js';
@@ -111,10 +111,11 @@ class StoreClient extends Client {
     return resultOf(await this.#remote.call('kvorumArchive', []));
   }
 
-  /** @param {{ at?: number | Date, during?: Date, from?: string } & ReplaceOptions} options */
+  /** @param {{ at?: number | Date, during?: Date, from?: string, users?: string } & ReplaceOptions} options */
   async restoreArchive(options = {}) {
     const types = { at: CHECKED_LATER, during: CHECKED_LATER, from: TEXT, force: FLAG };
-    const more = replacing(checkOptions('restoreArchive', options, types));
+    const checked = checkOptions('restoreArchive', options, { ...types, users: RESTORED_USERS });
+    const more = { options: { force: checked.force, users: checked.users } };
     const { at, during, from = this.#name } = options;
     checkName(from);
     if (at !== undefined && !(at instanceof Date) && !(Number.isSafeInteger(at) && at > 0)) {

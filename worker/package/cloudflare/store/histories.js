@@ -95,7 +95,7 @@ export class Histories {
    * @param {string} store
    * @param {string} from
    * @param {string} moment
-   * @param {ReplaceOptions} [options]
+   * @param {ReplaceOptions & { users?: string }} [options]
    */
   restoreArchive(store, from, moment, options) {
     return this.#inTurn(async (release) => {
@@ -108,7 +108,7 @@ export class Histories {
         throw new Error(`${failure}; ${NEEDS_UPLOAD}`);
       return this.#restore(
         store,
-        fromArchive(this.#application.env(), archive, from, moment),
+        fromArchive(this.#application.env(), archive, from, moment, options?.users),
         release,
         options,
       );

@@ -149,11 +149,12 @@ async function addInSteps(loop, store, part) {
  * @param {import('./archive.js').Settings} settings
  * @param {string} name the store whose archive it is
  * @param {string} moment `true`, a revision or a time, perhaps followed by ` during TIME`
+ * @param {string} [users] whose users to restore
  * @returns {Source}
  */
-export const fromArchive = (env, settings, name, moment) => async (store, _, loop) => {
+export const fromArchive = (env, settings, name, moment, users) => async (store, _, loop) => {
   const [at, during] = moment.split(' during ');
-  const sidecar = await sidecarFor(env, settings, name, at);
+  const sidecar = await sidecarFor(env, settings, name, at, users);
   const inSteps = {
     restart: () => store.restart(),
     // The part is a view of the sidecar's memory, and valid only during the call.

@@ -17,7 +17,8 @@ use archive::{EndMarker, Name, Rebuilt, RestorePoint, Retention, StateName};
 
 use super::census::Census;
 use super::objects::Archive;
-use super::rebuild::Sink;
+use super::rebuild::{Sink, check_not_in_future};
+use super::users::Users;
 use super::verify::is_damage;
 use crate::runtime::now_ms;
 
@@ -46,8 +47,19 @@ impl Archive {
         Ok(self.candidates(histories, point).await?.into_iter().next())
     }
 
+    /// The clusters that were written after this one, the most recent first. An archive takes
+    /// another cluster only if that was restored from it, so these have continued its users.
+    pub(super) async fn written_after(&self, cluster: &str) -> Result<Vec<String>> {
+        if self.clusters().await?.len() < 2 {
+            return Ok(Vec::new());
+        }
+        let clusters = self.histories().await?.into_iter().map(|history| history.cluster);
+        Ok(clusters.take_while(|other| other != cluster).collect())
+    }
+
     /// Rebuilds a store whose host keeps all its histories in this archive. Returns `None` if the
-    /// archive is empty. With `during_ms`, histories that began after that time are left out.
+    /// archive is empty. With `during_ms`, histories that began after that time are left out,
+    /// except for their users.
     ///
     /// A history counts only from its first put, so that clients which outlive the deletion of a
     /// store do not hide its data.
@@ -58,13 +70,17 @@ impl Archive {
         &self,
         point: RestorePoint,
         during_ms: Option<u64>,
+        users: Users,
         sink: &mut dyn Sink,
     ) -> Result<Option<Rebuilt>> {
+        check_not_in_future(point)?;
+        during_ms.map(RestorePoint::Time).map_or(Ok(()), check_not_in_future)?;
         let mut histories = self.histories().await?;
         if histories.is_empty() {
             return Ok(None);
         }
         let has_several = histories.len() > 1;
+        let clusters: Vec<_> = histories.iter().map(|history| history.cluster.clone()).collect();
         histories.retain(|history| during_ms.is_none_or(|time_ms| history.begin_ms <= time_ms));
         let sources = self.sources(histories, point).await?;
         ensure!(!sources.is_empty(), "{} does not reach back that far", self.url);
@@ -84,6 +100,10 @@ impl Archive {
                 );
             }
             census.count.complete_leases(&mut rebuilt.unversioned.leases);
+            let (cluster, own) = (source.0.as_str(), rebuilt.unversioned.auth);
+            let later = clusters.split(|other| other == cluster).next().unwrap_or_default();
+            rebuilt.unversioned.auth =
+                self.users_to_restore((cluster, point), later, own, users).await?;
             return Ok(Some(rebuilt));
         }
         bail!("{} has no keys at that moment, so nothing was restored: give another `at`", self.url)
@@ -118,19 +138,17 @@ impl Archive {
         sink: &mut dyn Sink,
     ) -> Result<Rebuilt> {
         let (RestorePoint::Revision(revision), Some(later)) = (point, *later) else {
-            return self.rebuild(cluster, point, sink).await;
+            return self.rebuild_moment(cluster, point, sink).await;
         };
         let rebuilt = self.rebuild_within(cluster, later, revision, sink).await?;
-        let mut rebuilt = rebuilt.with_context(|| {
+        rebuilt.with_context(|| {
             format!(
                 "{} does not reach back to revision {revision}, which was compacted before an \
                  upload or has expired, so nothing was restored: give a later revision, or \
                  `during` for a history before a restore or a deletion",
                 self.url
             )
-        })?;
-        self.keep_protected(cluster, point, &mut rebuilt).await?;
-        Ok(rebuilt)
+        })
     }
 
     /// Deletes the histories that a later one has replaced for longer than anything is kept.

@@ -13,6 +13,7 @@
 
 mod census;
 mod compare;
+mod founding;
 mod histories;
 mod history;
 mod objects;
@@ -27,6 +28,7 @@ mod settings;
 mod storage;
 mod upkeep;
 mod upload;
+mod users;
 mod verify;
 mod writer;
 
@@ -38,5 +40,6 @@ pub use self::rebuild::Sink;
 pub use self::settings::{Settings, format_time, parse_keep, parse_moment};
 pub use self::storage::{LIST_PAGE, Storage, Transient};
 pub(crate) use self::upload::Archiving;
+pub use self::users::Users;
 pub use self::verify::Report;
 pub use self::writer::PROBE;

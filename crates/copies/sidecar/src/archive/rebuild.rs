@@ -1,7 +1,7 @@
 //! Restores from an archive: chooses the cluster, downloads its objects, and rebuilds the store.
 
 use anyhow::{Context, Result, bail, ensure};
-use api::history::{HistoryRow, StoredAuth};
+use api::history::HistoryRow;
 use api::limits::PIECE_BYTES;
 use archive::{Catalog, EndMarker, Moment, Name, Rebuild, Rebuilt, RestorePoint, StateName};
 use async_trait::async_trait;
@@ -11,8 +11,12 @@ use units::progress::Amount;
 
 use super::objects::Archive;
 use super::settings::format_time;
+use super::users::Users;
 use super::verify::is_damage;
 use crate::runtime::now_ms;
+
+/// How far a time may be ahead of this host's clock, because another host has called it "now".
+const CLOCK_SKEW_MS: u64 = 2000;
 
 /// The receiver of a restored history.
 #[async_trait]
@@ -33,35 +37,16 @@ pub trait Sink: Send {
 }
 
 impl Archive {
-    /// Chooses the archived cluster that a member without data restores; `None` to start empty.
-    ///
-    /// A restore happens only if the user gives a restore point. Without one, the call fails if the
-    /// archive has data and this is the cluster's only member (`is_alone`), so that a lost data
-    /// directory is not mistaken for an empty store.
-    pub async fn to_restore(
-        &self,
-        point: Option<RestorePoint>,
-        is_alone: bool,
-    ) -> Result<Option<String>> {
-        match self.newest_cluster(point.unwrap_or(RestorePoint::Newest)).await {
-            Ok(None) if point.is_some_and(|point| point != RestorePoint::Newest) => {
-                bail!("{} does not reach back that far", self.url)
-            }
-            Ok(None) if point.is_some() => {
-                warn!("{} has nothing to restore, so this cluster starts empty", self.url);
-                Ok(None)
-            }
-            newest if point.is_some() => newest,
-            Ok(Some(cluster)) if is_alone => bail!(
-                "this member has no data, but {} holds the data of cluster {cluster}. Add \
-                 --archive-restore to restore its latest revision, or set --archive to another \
-                 directory or prefix to start empty",
-                self.url
-            ),
-            // Start empty, even if the archive is unreachable. This cannot harm the archive,
-            // because it is checked again before any upload.
-            Ok(_) | Err(_) => Ok(None),
+    /// Chooses the archived cluster from which a member without data restores a point; `None` if
+    /// the newest moment is wanted, and the archive has no data.
+    pub async fn to_restore(&self, point: RestorePoint) -> Result<Option<String>> {
+        check_not_in_future(point)?;
+        let cluster = self.newest_cluster(point).await?;
+        if cluster.is_none() {
+            ensure!(point == RestorePoint::Newest, "{} does not reach back that far", self.url);
+            warn!("{} has nothing to restore, so this cluster starts empty", self.url);
         }
+        Ok(cluster)
     }
 
     /// Selects the archived cluster with the given id or, without an id, the only cluster.
@@ -83,20 +68,32 @@ impl Archive {
         }
     }
 
-    /// Rebuilds the store at a restore point. For a time in the future, it warns and returns the
-    /// newest moment. A time whose keys may lie in a gap is refused. The rows go to `sink`.
+    /// Rebuilds the store at a restore point, with these users. A time is refused if it is in the
+    /// future, or if its keys may lie in a gap. The rows go to `sink`.
     pub async fn rebuild(
+        &self,
+        cluster: &str,
+        point: RestorePoint,
+        users: Users,
+        sink: &mut dyn Sink,
+    ) -> Result<Rebuilt> {
+        check_not_in_future(point)?;
+        let later = self.written_after(cluster).await?;
+        let mut rebuilt = self.rebuild_moment(cluster, point, sink).await?;
+        let own = rebuilt.unversioned.auth;
+        rebuilt.unversioned.auth =
+            self.users_to_restore((cluster, point), &later, own, users).await?;
+        Ok(rebuilt)
+    }
+
+    /// Rebuilds the store as it was, with the users of that moment.
+    pub(super) async fn rebuild_moment(
         &self,
         cluster: &str,
         point: RestorePoint,
         sink: &mut dyn Sink,
     ) -> Result<Rebuilt> {
-        if let RestorePoint::Time(time_ms) = point
-            && time_ms > now_ms()
-        {
-            warn!("{} is in the future: the newest moment is restored", format_time(time_ms));
-        }
-        let (mut rebuilt, gap) = self.rebuild_quietly(cluster, point, sink).await?;
+        let (rebuilt, gap) = self.rebuild_quietly(cluster, point, sink).await?;
         match gap {
             Some(Gap::OfKeys(gap)) => bail!(
                 "{gap}, so the keys at that time are not known, and nothing was restored. Restore \
@@ -108,64 +105,7 @@ impl Archive {
             }
             None => {}
         }
-        self.keep_protected(cluster, point, &mut rebuilt).await?;
-        if rebuilt.unversioned.auth.is_from_replica {
-            warn!("a replica has written this archive, and {}", api::follow::USERS_OUTDATED);
-        }
         Ok(rebuilt)
-    }
-
-    /// Handles a restore without authentication from a history that ends with it. It may have
-    /// protected these keys since, so they get the users of the end.
-    pub(super) async fn keep_protected(
-        &self,
-        cluster: &str,
-        point: RestorePoint,
-        rebuilt: &mut Rebuilt,
-    ) -> Result<()> {
-        if point == RestorePoint::Newest || rebuilt.unversioned.auth.enabled {
-            return Ok(());
-        }
-        let (auth, is_newest) = self.newest_auth(cluster).await?;
-        match auth.filter(|auth| auth.enabled) {
-            None if is_newest => {}
-            None => warn!(
-                "anybody can read and write the restored keys, although a missing or damaged \
-                 object may have enabled authentication. If so, run `auth enable` again"
-            ),
-            Some(auth) => {
-                warn!("authentication stays on, with the newest users and roles of the archive");
-                rebuilt.unversioned.auth = auth;
-            }
-        }
-        Ok(())
-    }
-
-    /// The users and roles of the last upload that can be read, and whether no later object is
-    /// missing or damaged.
-    async fn newest_auth(&self, cluster: &str) -> Result<(Option<StoredAuth>, bool)> {
-        let catalog = self.catalog(cluster, RestorePoint::Newest).await?;
-        let Some(&(state, marker)) = catalog.states.last() else { return Ok((None, false)) };
-        let changes = catalog.changes_after(state.revision).iter().copied().map(Name::Changes);
-        let names: Vec<_> = catalog.objects_of(state, marker).chain(changes).collect();
-        let (mut is_newest, mut next_begins_after) = (true, 0);
-        for name in names.into_iter().rev() {
-            match self.read(cluster, name).await {
-                Ok(part) => {
-                    is_newest &= part.revision >= next_begins_after;
-                    if let Some(unversioned) = part.unversioned {
-                        return Ok((Some(unversioned.auth), is_newest));
-                    }
-                    if let Name::Changes(name) = name {
-                        is_newest &= catalog.missing_before(name, part.previous).is_none();
-                    }
-                    next_begins_after = part.after;
-                }
-                Err(error) if is_damage(&error) => is_newest = false,
-                Err(error) => return Err(error),
-            }
-        }
-        Ok((None, false))
     }
 
     /// Rebuilds a revision from the history within a later full state. Returns `None` if the state
@@ -274,6 +214,20 @@ impl Archive {
     }
 }
 
+/// Refuses a time in the future. It is most likely a local time, and its restore would include the
+/// very changes that it is meant to undo.
+pub(super) fn check_not_in_future(point: RestorePoint) -> Result<()> {
+    match point {
+        RestorePoint::Time(time_ms) if time_ms > now_ms() + CLOCK_SKEW_MS => bail!(
+            "{} is in the future, so nothing was restored: it is {} now. A time without an offset, \
+             such as +01:00, is in UTC",
+            format_time(time_ms),
+            format_time(now_ms())
+        ),
+        _ => Ok(()),
+    }
+}
+
 /// The description of a gap in which a time may lie, by what the gap may hide.
 pub(super) enum Gap {
     OfKeys(String),
@@ -379,5 +333,18 @@ struct NotWritten;
 impl std::fmt::Display for NotWritten {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("the restore has failed")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_time_may_be_ahead_only_by_the_skew_of_clocks() {
+        crate::simulate_clock(std::time::Duration::from_secs(1000));
+        let ahead = |ms| check_not_in_future(RestorePoint::Time(now_ms() + ms));
+        assert!(ahead(CLOCK_SKEW_MS).is_ok());
+        assert!(ahead(CLOCK_SKEW_MS + 1).is_err());
     }
 }

@@ -10,6 +10,7 @@ use archive::Moment;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use super::founding::check_while_founding;
 use super::observer::{ARCHIVED_UNTIL, Observer};
 use super::reader::Reader;
 use super::resume::Known;
@@ -39,6 +40,7 @@ impl Archiving {
     pub(crate) fn start(settings: Settings, member: &Arc<Member>) -> Self {
         let (stop, stopped) = watch::channel(());
         let reader = Arc::new(Reader::new(settings.archive.clone(), member.clone()));
+        member.spawn(check_while_founding(settings.archive.clone(), member.clone()));
         let archiver = Archiver {
             samples: Samples::start(member, TICK.min(settings.interval)),
             settings,

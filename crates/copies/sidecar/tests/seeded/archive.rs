@@ -10,7 +10,7 @@ use api::lease::LeaseGrantRequest;
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::{Request, Response};
 use api::{Bytes, Message as _};
-use sidecar::archive::{Archive, Rebuilt, RestorePoint, Settings, Sink, parse_keep};
+use sidecar::archive::{Archive, Rebuilt, RestorePoint, Settings, Sink, Users, parse_keep};
 use sidecar::now_ms;
 use storage::MemDirectory;
 use tokio::sync::watch;
@@ -514,7 +514,8 @@ impl World {
         at_least: i64,
     ) -> Result<Rebuilt> {
         let mut rows = Rows::default();
-        let rebuilt = archive.rebuild(&archive.choose(None).await?, point, &mut rows).await;
+        let rebuilt =
+            archive.rebuild(&archive.choose(None).await?, point, Users::Newest, &mut rows).await;
         let rebuilt = rebuilt.with_context(|| format!("{point:?}"))?;
         let revision = rebuilt.moment.revision;
         ensure!(revision >= at_least, "{point:?} is revision {revision}, not {at_least}");

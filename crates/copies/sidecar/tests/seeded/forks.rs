@@ -9,7 +9,7 @@ use api::kv::{
     CompactionRequest, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest, RangeResponse,
 };
 use api::session::{Request, Response};
-use sidecar::archive::{RestorePoint, Settings};
+use sidecar::archive::{RestorePoint, Settings, Users};
 use storage::MemDirectory;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -69,7 +69,10 @@ async fn change(member: &Member, seed: u64, count: u64, compactions: &mut Rng) {
 async fn assert_restores(bucket: &Bucket, member: &Member, seed: u64) {
     let (archive, mut rows) = (bucket.copy(), Rows::default());
     let cluster = archive.choose(None).await.expect("one cluster");
-    archive.rebuild(&cluster, RestorePoint::Newest, &mut rows).await.expect("a restore");
+    archive
+        .rebuild(&cluster, RestorePoint::Newest, Users::Newest, &mut rows)
+        .await
+        .expect("a restore");
     let pairs = rows.0.into_iter().map(|row| KeyValue::decode(row.value).expect("a row"));
     let last: BTreeMap<_, _> = pairs.map(|pair| (pair.key.clone(), pair)).collect();
     let restored: Vec<_> = last.into_values().filter(|pair| pair.version > 0).collect();
@@ -166,7 +169,8 @@ fn changes_never_follow_objects_that_cannot_be_compared() {
         let mut rows = Rows::default();
         let cluster = bucket.copy().choose(None).await.expect("one cluster");
         bucket.state().objects.retain(|name, _| !name.ends_with("-after-gap"));
-        let rebuilt = bucket.copy().rebuild(&cluster, RestorePoint::Newest, &mut rows).await;
+        let rebuilt =
+            bucket.copy().rebuild(&cluster, RestorePoint::Newest, Users::Newest, &mut rows).await;
         assert!(!rebuilt.is_ok_and(|rebuilt| rebuilt.moment.revision > end));
     });
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::kv::PutRequest;
 use api::session::Response;
-use sidecar::archive::{RestorePoint, Settings, parse_keep};
+use sidecar::archive::{RestorePoint, Settings, Users, parse_keep};
 use storage::MemDirectory;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -51,7 +51,11 @@ fn an_earlier_history_stays_for_the_longest_period_of_keep_after_its_replacement
             second = live(second, 2, &settings, vec![put("new", day)]).await;
             assert_eq!(histories().await, 2, "on day {day}");
             let (point, mut rows) = (RestorePoint::Revision(21), Rows::default());
-            settings.archive.rebuild_store(point, None, &mut rows).await.expect("a restore");
+            settings
+                .archive
+                .rebuild_store(point, None, Users::Newest, &mut rows)
+                .await
+                .expect("a restore");
             assert_eq!(rows.0.len(), 20);
             sleep(DAY + DAY / 24).await;
         }

@@ -26,6 +26,7 @@ use std::time::UNIX_EPOCH;
 use anyhow::{Context, Result};
 use api::identity::Incarnation;
 use serde::{Deserialize, Serialize};
+use storage::std_fs::StdDirectory;
 use storage::{Batch, Record, Recovered};
 
 pub(super) use self::aside::leftovers;
@@ -130,6 +131,25 @@ pub(super) fn has_other_files(dir: &Path) -> bool {
         name => !matches!(name, Some("owner" | "db.new")),
     };
     owner(dir).is_none() && (dir.join(MEMBER).join("wal").exists() || snap.any(is_other))
+}
+
+/// Whether a member has started in this directory, but has only waited for its cluster to form.
+pub(super) fn is_blank(dir: &Path) -> bool {
+    let read = || Some(storage::read_log(&StdDirectory::open(dir).ok()?).ok()?.0);
+    // The other conditions spare a member with data a second reading of its log.
+    owner(dir).is_some()
+        && !dir.join(DATABASE).exists()
+        && !has_import(dir)
+        && read().is_some_and(|log| node::restored::is_blank(&log))
+}
+
+/// Removes the `member` of a [blank](is_blank) directory, so that a restore can take its place.
+pub(super) fn wipe_blank(dir: &Path) -> Result<()> {
+    if !is_blank(dir) {
+        return Ok(());
+    }
+    let member = dir.join(MEMBER);
+    fs::remove_dir_all(&member).with_context(|| format!("cannot remove {}", member.display()))
 }
 
 pub(super) fn is_claimed(dir: &Path) -> bool {

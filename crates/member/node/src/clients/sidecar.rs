@@ -23,6 +23,9 @@ use crate::state::replicated::Replicated;
 /// The session id that is reserved for the sidecar's own calls.
 pub(crate) const SESSION: u64 = u64::MAX;
 
+const UNCHECKED: &str = "this member has no data, and forms no new cluster until its archive has \
+                         answered that it has none either";
+
 /// What the node knows of its sidecar.
 pub(crate) struct Sidecar {
     tasks: SidecarTasks,
@@ -32,6 +35,8 @@ pub(crate) struct Sidecar {
     pub(crate) lines: StatusLines,
     /// The last archived revision, which purges must not pass; `i64::MAX` without an archive.
     pub(crate) archived: Archived,
+    /// Why an empty member must not form a new cluster beside the archive. It may still join one.
+    pub(crate) formation_refusal: Option<String>,
 }
 
 impl Sidecar {
@@ -44,6 +49,7 @@ impl Sidecar {
             restored_from: restored_from(token).unwrap_or(0),
             lines: StatusLines::default(),
             archived: Archived { revision, is_failing: false },
+            formation_refusal: tasks.archives.then(|| UNCHECKED.into()),
         }
     }
 
@@ -167,6 +173,7 @@ pub(crate) fn changed_state(
         differs_at: followed.differs_at,
         awaits_archive: awaits_archive(local, state, space),
         prefix: followed.prefix,
+        is_founding: local.is_empty_initial() && local.config.initial.len() > 1,
     };
     let before = std::mem::replace(&mut local.sidecar.sent, member);
     (before != member).then(|| Output::Sidecar(member.into()))

@@ -13,7 +13,7 @@ use crate::auth::Users;
 use crate::config::Config;
 use crate::consensus::log::LogPosition;
 use crate::local::slot;
-use crate::peers::identity::{Names, Stored};
+use crate::peers::identity::{DirectoryOwner, Names, Stored, owner};
 use crate::state::applied_state::AppliedState;
 use crate::state::followed::Followed;
 
@@ -22,6 +22,16 @@ const BACKUP: LogPosition = LogPosition { index: 1, term: 1 };
 
 /// Precedes the digest of a backup's rows in the token of its cluster.
 const FROM_BACKUP: &str = " from backup ";
+
+/// Whether a directory has neither a cluster nor a store, so that a restore loses nothing. Its
+/// member has never started, or has only waited for the other initial members.
+#[must_use]
+pub fn is_blank(recovered: &wal::Recovered) -> bool {
+    let is_unformed = |owner: DirectoryOwner| !owner.has_formed && !owner.has_joined;
+    recovered.slots.is_empty()
+        || !recovered.slots.contains_key(&slot::STORED)
+            && owner(recovered).is_ok_and(|owner| owner.is_some_and(is_unformed))
+}
 
 /// The applied state to save with the restored store, with the users and roles of the backup.
 #[must_use]

@@ -8,11 +8,20 @@ use super::{Node, Stage};
 use crate::config::LinkId;
 use crate::formation::bootstrap::{Connectivity, Outcome};
 use crate::formation::cluster_search::ClusterSearch;
+use crate::local::Local;
 use crate::local::phase::Phase;
 
 /// The number of election timeouts for which a majority waits for the other initial members before
 /// it forms the cluster without them.
 const WAIT_ELECTION_TIMEOUTS: u64 = 2;
+
+impl Local {
+    /// Whether this is an initial member that has neither a cluster nor restored data.
+    pub(crate) fn is_empty_initial(&self) -> bool {
+        let is_empty = self.identity.formed().is_none() && self.identity.backup() == 0;
+        is_empty && !self.config.membership.joins
+    }
+}
 
 impl Node {
     /// Announces that the host dials these initial members, and reports each attempt by
@@ -27,8 +36,7 @@ impl Node {
     /// The search for an existing cluster, while this member's directory is empty.
     pub(super) fn search(&mut self) -> Option<&mut ClusterSearch> {
         let Stage::Forming(_, bootstrap) = &mut self.stage else { return None };
-        let is_empty = self.local.identity.formed().is_none() && self.local.identity.backup() == 0;
-        (is_empty && !self.local.config.membership.joins).then_some(&mut bootstrap.search)
+        self.local.is_empty_initial().then_some(&mut bootstrap.search)
     }
 
     /// Records the cluster of a peer, or that it has none.
@@ -47,15 +55,18 @@ impl Node {
     }
 
     /// The message for the user, if a majority of empty members would have formed a cluster by now,
-    /// but a peer has data.
+    /// but a peer has data, or the archive may have.
     pub(super) fn formation_warning(&self) -> Option<String> {
         let Stage::Forming(_, bootstrap) = &self.stage else { return None };
         let since = bootstrap.majority_since.filter(|_| self.is_forming())?;
         let wait = WAIT_ELECTION_TIMEOUTS * self.local.config.timing.election_ms;
-        bootstrap.search.warning().filter(|_| self.local.now() >= since + wait)
+        let of_archive = || self.local.sidecar.formation_refusal.clone();
+        let warning = bootstrap.search.warning().or_else(of_archive);
+        warning.filter(|_| self.local.is_empty_initial() && self.local.now() >= since + wait)
     }
 
-    /// Whether this member may vote for a list: it has looked for an existing cluster in vain.
+    /// Whether this member may vote for a list: it has looked for an existing cluster in vain,
+    /// also in its archive.
     fn may_vote_for(&mut self, list: &Formation) -> bool {
         let peers = &self.local.peers;
         let reached = peers.by_name.iter().filter(|(_, peer)| {
@@ -64,9 +75,11 @@ impl Node {
         let reached: Vec<String> = reached.map(|(name, _)| name.clone()).collect();
         let connected = peers.unformed().len();
         let now = self.local.now();
+        let is_archive_unused = self.local.sidecar.formation_refusal.is_none();
         self.search().is_none_or(|search| {
             search.set_connected(connected, now);
-            search.allows(list, |name| reached.iter().any(|reached| reached == name))
+            is_archive_unused
+                && search.allows(list, |name| reached.iter().any(|reached| reached == name))
         })
     }
 

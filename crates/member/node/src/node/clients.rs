@@ -135,6 +135,9 @@ impl Node {
             FromSidecar::Reply(reply) => self.reply_for_sidecar(reply),
             FromSidecar::Archived(archived) => self.local.sidecar.archived = archived,
             FromSidecar::Status(lines) => self.local.sidecar.lines = lines,
+            FromSidecar::ArchiveCheck(check) => {
+                self.local.sidecar.formation_refusal = check.refusal;
+            }
             FromSidecar::Nothing => {}
         }
     }
