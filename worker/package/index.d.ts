@@ -346,7 +346,7 @@ export interface Live<T = string, V = T> extends AsyncIterable<readonly KeyValue
   /**
    * Calls `hear` with the current pairs, and again after each change. Returns a function that ends
    * this. If an error ends the updates, `fail` is called with it; without `fail`, it becomes an
-   * uncaught error. `drop` is called when the last pairs must no longer be shown: the client has closed, or has another user.
+   * uncaught error. `drop` is called when the last pairs must no longer be shown: the updates have ended, or the client has another user.
    */
   subscribe(
     hear: (kvs: readonly KeyValue<T, V>[]) => void, fail?: (error: unknown) => void, drop?: () => void,
