@@ -73,7 +73,11 @@ scene(
     await press(tab, 'Choose a folder');
     await tab.says('[data-deed=archive]', /picked/);
     for (const name of MEMBERS) await tab.press(name, 'Run here');
-    await tab.says('body', /holds the data of cluster/);
+    await until('the reason', async () => {
+      const { err } = await hub.etcdctl.try(['--command-timeout=2s', 'get', 'k']);
+      if (!/holds the data of cluster/.test(err)) throw new Error(err);
+      return true;
+    });
     await tab.section('Data');
     await press(tab, 'Stop archiving');
     await tab.leader();

@@ -88,13 +88,15 @@ async function prepare(stage, project) {
     async npx(flags, cwd = stage.dir, env = {}) {
       const args = [inPackage('bin/kvorum.js'), '--listen-client-urls=http://127.0.0.1:0'];
       const child = spawn(process.execPath, [...args, ...flags], { cwd, env });
-      watchProcess('npx kvorum', child);
       const ended = once(child, 'close');
       stage.ends({ end: () => child.kill('SIGKILL') && ended });
       let log = '';
       child.stderr.on('data', (text) => (log += text));
       const [line] = await Promise.race([once(child.stdout, 'data'), ended]);
-      return { url: /ready: (\S+)/.exec(line)?.[1] ?? assert.fail(log) };
+      const url = /ready: (\S+)/.exec(line)?.[1] ?? assert.fail(log);
+      // Until here, its end may be a refusal.
+      watchProcess('npx kvorum', child);
+      return { url };
     },
     async servers(names, flags) {
       const all = await servers(newPath(), names);
