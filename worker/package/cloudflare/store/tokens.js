@@ -10,6 +10,7 @@ import { toBase64, toBytes } from '../../client/bytes.js';
 import { Code, EtcdError } from '../../client/error.js';
 import { CHECKED_LATER, FLAG, protecting } from '../../client/option-types.js';
 import { checkOptions, shown } from '../../client/options.js';
+import { json } from '../../client/values.js';
 import { OTHER_ORIGIN, isFromOtherOrigin } from '../../http/routes.js';
 import { bytesOf, checkExpiry, checkName, checkPrefix, invalidToken } from './calls.js';
 import { checkLimits } from './limits.js';
@@ -60,7 +61,7 @@ const keyOf = (secret) =>
  */
 function checkClaims(claims) {
   const isPlain = claims && [Object.prototype, null].includes(Object.getPrototypeOf(claims));
-  const text = isPlain ? JSON.stringify(claims) : '';
+  const text = isPlain ? String(json.encode(claims)) : '';
   if (!text.startsWith('{') || toBytes(text).length > CLAIMS_BYTES)
     throw new TypeError(`claims is a plain object of at most ${CLAIMS_BYTES} bytes in JSON`);
   return JSON.parse(text);
