@@ -293,7 +293,7 @@ export class Client {
   #ofThisUser() {
     const { userChanged } = this.#calls;
     if (!userChanged) return this;
-    if (this.#pinned?.#closedBy.at(-1) !== userChanged) {
+    if (!this.#pinned || this.#pinned.#closedBy.at(-1) !== userChanged) {
       const outer = [...this.#closedBy, userChanged];
       this.#pinned = new Client(this.#way, undefined, this.#time, outer, this.#calls.pinned());
     }
