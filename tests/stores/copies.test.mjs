@@ -35,6 +35,12 @@ const MAIN = `
   actions.watch = async (env, name, revision) => {
     for await (const { value } of store(env.STORES, name).watch('k', { revision })) return value;
   };
+  actions.exportDuring = async (env, name, calls) => {
+    const etcd = store(env.STORES, name);
+    const stream = await etcd.export({ prefix: 'z/' });
+    for (const [method, ...args] of calls) await etcd[method](...args);
+    return new Response(stream).text();
+  };
   export default worker;
 `;
 
@@ -74,6 +80,44 @@ scene('each host exports the remaining time of the keys that expire', async (sta
     for (const { key, ttl } of logins)
       assert.equal(`login/${Math.ceil(ttl / 1000) - 1}`, atob(key), host);
     assert.ok((await stores.act('takeCalls', 'a')) < 20, 'a Worker has few subrequests');
+  }
+});
+
+scene('an export keeps each key that outlives its lease', async (stage) => {
+  const stores = await start(stage);
+  const local = await stores.kvorum.openStore({ dir: `${stage.dir}/local` });
+  stage.ends({ end: () => local.close() });
+  const exportLocal = async (calls) => {
+    const stream = await local.export({ prefix: 'z/' });
+    for (const [method, ...args] of calls) await local[method](...args);
+    return new Response(stream).text();
+  };
+  /** Keys that come first, so that a stream which reads ahead has not reached the others. */
+  const fillers = ['z/0', 'z/1'];
+  const calls = [
+    ['put', 'z/refreshed', 'new', { ttl: 5000 }],
+    ['put', 'z/permanent', 'new'],
+    ['delete', 'z/deleted'],
+    ['delete', 'z/recreated'],
+    ['put', 'z/recreated', 'new', { ttl: 5000 }],
+  ];
+  for (const [host, etcd, exported] of [
+    ['openStore', local, () => exportLocal(calls)],
+    ['a Durable Object', stores.client('a'), () => stores.act('exportDuring', 'a', calls)],
+  ]) {
+    for (const key of fillers) await etcd.put(key, 'x'.repeat(600_000));
+    for (const name of ['refreshed', 'permanent', 'deleted', 'recreated'])
+      await etcd.put(`z/${name}`, 'old', { ttl: 1000 });
+    const lines = (await exported()).trim().split('\n');
+    const found = lines.slice(1 + fillers.length, -1).map((line) => {
+      const { key, value, lease, ttl } = JSON.parse(line);
+      return [atob(key), atob(value), Boolean(lease), ttl && Math.ceil(ttl / 1000)];
+    });
+    const expected = [
+      ['z/permanent', 'old', true, undefined],
+      ['z/refreshed', 'old', true, 5],
+    ];
+    assert.deepEqual(found, expected, host);
   }
 });
 

@@ -13,6 +13,8 @@ import { checkOptions, shown } from './options.js';
 const PIECE_LENGTH = 64 * 1024;
 /** The most keys, and about the most bytes, whose leases are looked up together. */
 export const [GROUP_KEYS, GROUP_BYTES] = [500, 1024 * 1024];
+/** The most reads in one transaction, by etcd's default. */
+const TXN_READS = 128;
 /**
  * A field of `lease/timetolive` with several IDs, and of a store's answer with their TTLs. It keeps
  * a Worker below its limit of subrequests. Other servers ignore it.
@@ -118,8 +120,11 @@ export function streamOf(pieces, source = pieces, signal) {
 }
 
 /**
- * Yields each key with the seconds that its lease has left. A key whose lease has ended since the
- * export began is left out.
+ * Yields each key with the seconds that its lease has left. A key that has gone with its lease since
+ * the export began is left out.
+ *
+ * A lease also ends when its key is put again. That key gets the lease that it has now. If it has
+ * none, it keeps the old one without a time, and an import asks what to do with it.
  *
  * @param {Client} etcd
  * @param {AsyncIterable<Pair>} pairs
@@ -127,14 +132,55 @@ export function streamOf(pieces, source = pieces, signal) {
  */
 async function* withTtls(etcd, pairs, signal) {
   for await (const group of groupsOf(pairs)) {
-    const ids = [...new Set(group.flatMap(({ lease }) => lease ?? []))];
-    const seconds = ids.length > 0 ? await timesToLive(etcd, ids, signal) : [];
-    const ttls = new Map(ids.map((id, at) => [id, seconds[at]]));
+    const ttls = await ttlsOf(etcd, group, signal);
+    const ended = new Set(group.filter(({ lease }) => lease && !ttls.has(lease)));
+    const survivors = await survivorsOf(etcd, [...ended], signal);
+    for (const entry of await ttlsOf(etcd, [...survivors.values()], signal)) ttls.set(...entry);
     for (const pair of group) {
-      const ttl = pair.lease && ttls.get(pair.lease);
-      if (!(Number(ttl) < 0)) yield { pair, ttl };
+      if (ended.has(pair) && !survivors.has(pair)) continue;
+      const lease = survivors.get(pair)?.lease ?? pair.lease;
+      yield { pair: { ...pair, lease }, ttl: ttls.get(lease) };
     }
   }
+}
+
+/**
+ * The seconds that the leases of these keys have left, without the leases that have ended.
+ *
+ * @param {Client} etcd
+ * @param {Pair[]} pairs
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Map<string | undefined, string>>}
+ */
+async function ttlsOf(etcd, pairs, signal) {
+  const ids = [...new Set(pairs.flatMap(({ lease }) => lease ?? []))];
+  const seconds = ids.length > 0 ? await timesToLive(etcd, ids, signal) : [];
+  return new Map(ids.flatMap((id, at) => (Number(seconds[at]) < 0 ? [] : [[id, seconds[at]]])));
+}
+
+/**
+ * The current versions of those keys that were not deleted since, without their values.
+ *
+ * @param {Client} etcd
+ * @param {Pair[]} pairs
+ * @param {AbortSignal} [signal]
+ */
+async function survivorsOf(etcd, pairs, signal) {
+  /** @type {Map<Pair, Pair>} */
+  const survivors = new Map();
+  for (let first = 0; first < pairs.length; first += TXN_READS) {
+    const part = pairs.slice(first, first + TXN_READS);
+    const success = part.map(({ key }) => ({
+      request_range: { key: toBase64(key), keys_only: true },
+    }));
+    const { responses } = await etcd.call('kv/txn', { success }, { signal });
+    for (const [at, pair] of part.entries()) {
+      const [now] = responses[at].response_range.kvs ?? [];
+      if (Number(now?.create_revision) === pair.createRevision)
+        survivors.set(pair, { ...pair, lease: now.lease });
+    }
+  }
+  return survivors;
 }
 
 /** @param {AsyncIterable<Pair>} pairs */
