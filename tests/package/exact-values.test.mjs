@@ -130,6 +130,16 @@ async function refusesHalfPairs(etcd) {
   assert.equal((await etcd.get('h', ALL)).count, 0);
 }
 
+scene('text is checked also in a browser without isWellFormed', async (stage) => {
+  const etcd = await open(stage);
+  const method = Object.getOwnPropertyDescriptor(String.prototype, 'isWellFormed');
+  delete String.prototype.isWellFormed;
+  stage.ends({ end: () => Reflect.defineProperty(String.prototype, 'isWellFormed', method) });
+  await etcd.put('😀', '😀');
+  assert.equal((await etcd.get('😀')).kvs[0].value, '😀');
+  await refusesHalfPairs(etcd);
+});
+
 scene('a call that has removed a value of another type has it in its error', async (stage) => {
   const etcd = await open(stage);
   const options = { prevKv: true, as: json };
