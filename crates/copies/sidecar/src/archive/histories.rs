@@ -49,12 +49,27 @@ impl Archive {
 
     /// The clusters that were written after this one, the most recent first. An archive takes
     /// another cluster only if that was restored from it, so these have continued its users.
+    ///
+    /// A cluster that ran beside this one, such as a trial of a restore, has missed the changes made
+    /// here since. So it counts only if its users have had more changes.
     pub(super) async fn written_after(&self, cluster: &str) -> Result<Vec<String>> {
         if self.clusters().await?.len() < 2 {
             return Ok(Vec::new());
         }
-        let clusters = self.histories().await?.into_iter().map(|history| history.cluster);
-        Ok(clusters.take_while(|other| other != cluster).collect())
+        let histories = self.histories().await?;
+        let Some(place) = histories.iter().position(|history| history.cluster == cluster) else {
+            return Ok(Vec::new());
+        };
+        let mut later = Vec::new();
+        for other in &histories[..place] {
+            let is_successor = other.begin_ms >= histories[place].end_ms;
+            if is_successor
+                || self.auth_progress(&other.cluster).await? > self.auth_progress(cluster).await?
+            {
+                later.push(other.cluster.clone());
+            }
+        }
+        Ok(later)
     }
 
     /// Rebuilds a store whose host keeps all its histories in this archive. Returns `None` if the

@@ -79,6 +79,11 @@ impl Archive {
         Ok(chosen)
     }
 
+    /// How far a cluster's users have changed. `auth enable` does not raise their revision.
+    pub(super) async fn auth_progress(&self, cluster: &str) -> Result<Option<(u64, bool)>> {
+        Ok(self.last_auth(cluster).await?.0.map(|auth| (auth.revision, auth.enabled)))
+    }
+
     /// The users and roles of the last upload that can be read, and whether no later object is
     /// missing or damaged.
     async fn last_auth(&self, cluster: &str) -> Result<(Option<StoredAuth>, bool)> {

@@ -65,3 +65,28 @@ fn a_deleted_user_comes_back_only_if_that_is_asked_for() {
         }
     });
 }
+
+#[test]
+fn a_cluster_that_ran_beside_the_restored_one_revives_no_user() {
+    run(async {
+        let archive = Bucket::new(0, Conditions::Honored, None).archive(watch::Sender::new(false));
+        let interval = Duration::from_secs(1);
+        let settings = Settings { archive: archive.clone(), interval, keep: None, origin: None };
+        let delete = AuthUserDeleteRequest { name: "former".into() }.into();
+        let original = vec![add("former"), put("k", 1).into(), delete, put("k", 2).into()];
+        // The other cluster begins before the deletion, and is written last.
+        let beside = async {
+            sleep(Duration::from_secs(8)).await;
+            let cluster = archive.choose(None).await.expect("one cluster");
+            let puts = (1..=5).map(|value| put("other", value).into());
+            live(&settings, 2, [add("former")].into_iter().chain(puts).collect()).await;
+            cluster
+        };
+        let (_, cluster) = tokio::join!(live(&settings, 1, original), beside);
+        for point in [RestorePoint::Newest, RestorePoint::Revision(2)] {
+            let rows = &mut Rows::default();
+            let rebuilt = archive.rebuild(&cluster, point, Users::Newest, rows).await.unwrap();
+            assert!(names(&rebuilt).is_empty(), "{point:?}");
+        }
+    });
+}
