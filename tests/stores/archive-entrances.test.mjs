@@ -266,3 +266,19 @@ scene('no program forms a new cluster beside data', async (stage) => {
   }
   await world.npx(['--data-dir=default.kvorum'], cwd);
 });
+
+scene('a server that has waited restores nothing once its cluster has formed', async (stage) => {
+  const all = await servers(stage.dir, ['a', 'b', 'c']);
+  stage.members.push(...all);
+  const flags = [`--archive=${join(stage.dir, 'archive')}`, '--archive-restore'];
+  const [a, b, late] = all.map((server) => Object.assign(server, { flags }));
+  await late.start();
+  await late.kill();
+  await Promise.all([a.start(), b.start()]);
+  await until('the cluster', () => ask(a, 'kv/put', KEY));
+  await until('an upload', () =>
+    kvorum('ctl', 'archive', 'restore', join(stage.dir, 'archive'), join(stage.dir, 'backup.db')),
+  );
+  await late.start();
+  assert.equal((await until('the late member', () => ask(late, 'kv/range', KEY))).count, '1');
+});

@@ -114,8 +114,9 @@ where
     args.check_no_data_is_overlooked()?;
     args.discover().await?;
     let mut settings = args.settings()?;
-    let is_alone =
-        (args.archive.is_set() && settings.is_new()).then_some(settings.initial.len() == 1);
+    let may_form =
+        args.archive.is_set() && settings.is_new() && !joining::is_late(&args, &settings).await?;
+    let is_alone = may_form.then_some(settings.initial.len() == 1);
     let archive = args.archive.open(&settings.data_dir, is_alone, member_dir::wipe_blank).await?;
     if is_alone.is_some() {
         // A restore may have replaced `member`.
