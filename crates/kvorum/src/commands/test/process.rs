@@ -74,10 +74,14 @@ pub(super) async fn run(
     Ok(status.context("cannot wait for the command")?.into())
 }
 
-/// The variables with which etcdctl would reach another cluster, such as the team's real one.
+/// The variables with which etcdctl would reach another cluster, such as the team's real one. The
+/// manual's recipes for applications read `ETCD_URL`.
 fn inherited_flags() -> impl Iterator<Item = OsString> {
     let names = std::env::vars_os().map(|(name, _)| name);
-    names.filter(|name| name.as_encoded_bytes().starts_with(b"ETCDCTL_") && name != "ETCDCTL_API")
+    names.filter(|name| {
+        name == "ETCD_URL"
+            || name.as_encoded_bytes().starts_with(b"ETCDCTL_") && name != "ETCDCTL_API"
+    })
 }
 
 async fn end_leftovers(marker: &str, linger: Duration) {

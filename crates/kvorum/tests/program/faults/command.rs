@@ -51,8 +51,10 @@ fn the_command_gets_a_cluster_and_its_faults() {
 
 #[test]
 fn the_command_inherits_no_endpoints() {
-    let mut test = script(&["--members", "1"], r#"echo "$ETCDCTL_ENDPOINTS,$ETCDCTL_API""#);
+    let mut test =
+        script(&["--members", "1"], r#"echo "$ETCDCTL_ENDPOINTS$ETCD_URL,$ETCDCTL_API""#);
     test.env("ETCDCTL_ENDPOINTS", "127.0.0.1:1").env("ETCDCTL_API", "3");
+    test.env("ETCD_URL", "http://127.0.0.1:1");
     assert_eq!(output(&mut test).out, ",3\n");
 }
 
