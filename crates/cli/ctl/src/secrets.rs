@@ -31,7 +31,7 @@ pub fn without_login(endpoint: &str) -> String {
     let (scheme, rest) = endpoint.split_at(start);
     let is_socket = endpoint.starts_with("unix:") || endpoint.starts_with("unixs:");
     match rest.rsplit_once('@').filter(|_| !is_socket) {
-        // In a URL this is a path or a query, which must still be refused, but it may be a password.
+        // A path or a query must still be refused, but the text may also be a password.
         Some((before, after)) if before.contains(['/', '?', '#']) => {
             format!("{scheme}{HIDDEN}/{HIDDEN}@{after}")
         }

@@ -120,7 +120,8 @@ impl Table {
         Some(self.answers.get(&write)?.as_deref().cloned().unwrap_or_else(Answer::lost))
     }
 
-    /// Records the end of a write. One whose caller has gone has no answer, and may still be applied.
+    /// Records the end of a write. A write whose caller has gone has no answer, and may still be
+    /// applied.
     pub fn record(&mut self, write: Fingerprint, answer: Option<&Answer>, now: u64) {
         if self.answers.contains_key(&write) {
             return;

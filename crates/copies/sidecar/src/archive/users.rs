@@ -23,7 +23,7 @@ pub enum Users {
     /// The newest in the archive.
     #[default]
     Newest,
-    /// Those of the restored moment.
+    /// The users of the restored moment.
     OfMoment,
 }
 

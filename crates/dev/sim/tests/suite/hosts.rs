@@ -116,14 +116,15 @@ fn only_a_server_that_is_not_admitted_gives_up_when_it_is_turned_away() {
 
 #[test]
 fn a_store_keeps_the_history_that_its_host_asks_for() {
-    let sleeps = Some(Retention {
+    let two = Retention {
         ms: 0,
         revisions: 2,
         bytes: 0,
         watched_bytes: 0,
         yields_to_quota: false,
         kept_from: 0,
-    });
+    };
+    let sleeps = Some(two);
     for seed in 0..SEEDS {
         let settings = Settings { seed, sleeps, links: Links::Direct, ..<_>::default() };
         let mut cluster = start(settings, 1, Host::Tab);
@@ -138,7 +139,6 @@ fn a_store_keeps_the_history_that_its_host_asks_for() {
         };
         assert_eq!(read(&mut cluster, kept - 2).err(), Some(Error::Compacted), "seed {seed}");
         assert_eq!(read(&mut cluster, kept - 1).err(), None, "seed {seed}");
-        let two = sleeps.expect("the member sleeps");
         cluster.set_retention("1", Retention { revisions: 100, ..two });
         cluster.keep_history_from("1", 0);
         assert_eq!(read(&mut cluster, kept).err(), None, "seed {seed}");
