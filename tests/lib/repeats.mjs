@@ -40,6 +40,12 @@ const SWAPS = {
     result: true,
     left: 'new',
   },
+  'txn that writes in else': {
+    call: async (etcd, key) =>
+      (await etcd.txn({ if: [{ key, value: 'new' }], else: [{ put: [key, 'new'] }] })).succeeded,
+    result: false,
+    left: 'new',
+  },
 };
 
 const isWrite = (url, { body }) =>
@@ -68,7 +74,7 @@ export function moving(from, move) {
 /** Ends the loop of a client that takes each of its copies for a conflict. */
 function bounded(fetch) {
   let count = 0;
-  return (url, init) => (++count > 20 ? assert.fail('too many requests') : fetch(url, init));
+  return (url, init) => (++count > 40 ? assert.fail('too many requests') : fetch(url, init));
 }
 
 /** A `fetch` that sends all requests to this address. */
@@ -104,9 +110,9 @@ export async function checkSwaps(connect, plain, routes, names = Object.keys(SWA
 /** Checks the swaps of a cluster. `a` and `b` are a `fetch` for each of two of its processes. */
 export async function checkSwapsAt({ connect: connectTo }, a, b) {
   const connect = (fetch) => connectTo('http://127.0.0.1', { fetch });
-  const inTurn = () => {
+  const inTurn = (period = 2) => {
     let count = 0;
-    return (url, init) => [a, b][count++ % 2](url, init);
+    return (url, init) => (count++ % period ? b : a)(url, init);
   };
   await checkSwaps(connect, a, {
     'copy at the same process': [() => twice(a, a, a), true],
@@ -119,7 +125,9 @@ export async function checkSwapsAt({ connect: connectTo }, a, b) {
   const clients = [a, a, b, b].map(connect);
   const sums = await Promise.all([...clients, ...clients].map((etcd) => etcd.increment('shared')));
   assert.deepEqual(sums.sort(), [1, 2, 3, 4, 5, 6, 7, 8]);
-  clients.push(connect(inTurn()));
-  assert.equal(await clients.at(-1).take('missing'), undefined);
+  for (const period of [2, 20]) {
+    clients.push(connect(inTurn(period)));
+    assert.equal(await clients.at(-1).take('missing'), undefined);
+  }
   await Promise.all(clients.map((etcd) => etcd.close()));
 }

@@ -1,6 +1,8 @@
 // A write that its caller's HTTP client sends twice. The rows for Cloudflare are in tests/stores.
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
 
 import { startEtcd } from '../lib/etcd.mjs';
@@ -77,4 +79,18 @@ scene('a failed swap at another member of etcd has an unknown outcome', async (s
   const connect = (fetch) => kvorum.connect(url, { fetch });
   const route = () => moving(at(url), () => asAnotherMember);
   await checkSwaps(connect, at(url), { moved: [route, false] }, ['increment', 'stm']);
+});
+
+test("with Node's own fetch, a condition may fail at any member of etcd", async (t) => {
+  let member = 0;
+  const etcds = createServer((request, response) => {
+    request.resume();
+    response.end(JSON.stringify({ header: { member_id: `${(member += 1)}`, revision: '1' } }));
+  });
+  await once(etcds.listen(0, '127.0.0.1'), 'listening');
+  const etcd = kvorum.connect(`http://127.0.0.1:${etcds.address().port}`);
+  t.after(() => etcd.close().finally(() => etcds.close().closeAllConnections()));
+  await etcd.get('k');
+  const swap = { if: [{ key: 'k', value: 'old' }], then: [{ put: ['k', 'new'] }] };
+  assert.equal((await etcd.txn(swap)).succeeded, false);
 });

@@ -80,7 +80,7 @@ export class Gateway {
   async call(path, request, signal, token) {
     const send = (either) => {
       const post = (message, member) => this.#call(path, message, either, token, member);
-      return isSwap(path, request) ? this.#swaps.send(request, post) : post(request);
+      return isSwap(path, request) ? this.#swaps.send(request, post, this.#fetch) : post(request);
     };
     if (!this.#watchdog || !isRepeatable(path)) return this.#whileOpen(signal, send);
     const call = new AbortController();

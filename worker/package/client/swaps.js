@@ -20,18 +20,25 @@ import { newId } from './request-id.js';
 
 /** For this long, further swaps are bound to a process without asking for it again. */
 const KNOWN_MS = 1000;
-/** Enough for a load balancer that takes three members in turn. */
-const BOUND_ATTEMPTS = 3;
+/**
+ * A load balancer with several clients picks members as if by chance. One of three is missed this
+ * many times in a row by one swap in 17,000.
+ */
+const BOUND_ATTEMPTS = 24;
 const ELSEWHERE = 'kvorum: this request has reached another member or process than the one before';
 
+/** Node's `fetch` repeats no request, and alternates between connections, and so between members. */
+const isNode = () => Object(globalThis).process?.versions?.undici && !globalThis.document;
+
+/** @param {any} branch */
+const writes = (branch) =>
+  Array.isArray(branch) && branch.some((operation) => !operation?.request_range);
+
 /** @param {string} path @param {any} request */
-export const isSwap = (path, { prev_kv: returnsValue, compare, success }) =>
+export const isSwap = (path, { prev_kv: returnsValue, compare, success, failure }) =>
   path === '/v3/kv/deleterange'
     ? returnsValue === true
-    : path === '/v3/kv/txn' &&
-      compare?.length > 0 &&
-      Array.isArray(success) &&
-      success.some((operation) => !operation?.request_range);
+    : path === '/v3/kv/txn' && compare?.length > 0 && (writes(success) || writes(failure));
 
 /** The swaps of a client at one address. */
 export class Swaps {
@@ -50,8 +57,8 @@ export class Swaps {
     this.#memberId = answer.header?.member_id ?? this.#memberId;
   }
 
-  /** @param {any} request @param {Post} post */
-  async send(request, post) {
+  /** @param {any} request @param {Post} post @param {unknown} ownFetch the caller's, if any */
+  async send(request, post, ownFetch) {
     let process = Math.abs(Date.now() - this.#knownAt) < KNOWN_MS ? this.#process : undefined;
     if (!process) {
       const before = this.#memberId;
@@ -59,7 +66,7 @@ export class Swaps {
       if (!answer.kvorum_process) {
         // etcd runs every swap, and only tells which member has.
         const hasMoved = before && request.compare && before !== answer.header?.member_id;
-        return hasMoved ? withEffect(answer) : answer;
+        return hasMoved && (ownFetch || !isNode()) ? withEffect(request, answer) : answer;
       }
       [process, this.#process, this.#knownAt] = [answer, answer, Date.now()];
     }
@@ -76,7 +83,7 @@ export class Swaps {
         if (!answer.kvorum_process) return answer;
         this.#process = undefined;
       }
-      return withEffect(await post(request));
+      return withEffect(request, await post(request));
     } catch (error) {
       this.#process = undefined;
       // What was refused may have been the copy of a swap that was applied.
@@ -87,8 +94,8 @@ export class Swaps {
   }
 }
 
-/** @param {any} answer that of a swap which may be a copy */
-function withEffect(answer) {
-  if (answer.succeeded || answer.deleted) return answer;
+/** @param {any} request @param {any} answer that of a swap which may be a copy */
+function withEffect({ compare, success }, answer) {
+  if (compare ? writes(success) === Boolean(answer.succeeded) : answer.deleted) return answer;
   throw unknownOutcome(ELSEWHERE);
 }
