@@ -50,8 +50,8 @@ impl Archive {
     /// The clusters that were written after this one, the most recent first. An archive takes
     /// another cluster only if that was restored from it, so these have continued its users.
     ///
-    /// A cluster that ran beside this one, such as a trial of a restore, has missed the changes made
-    /// here since. So it counts only if its users have had more changes.
+    /// A cluster that ran beside this one, such as a trial of a restore, has missed the changes
+    /// made here since. So it counts only if its users have had more changes.
     pub(super) async fn written_after(&self, cluster: &str) -> Result<Vec<String>> {
         if self.clusters().await?.len() < 2 {
             return Ok(Vec::new());
