@@ -57,7 +57,7 @@ ${SOCKETS}
     `;
 
 export class Workerd {
-  #env;
+  #env = {};
   #process;
   #ended;
   #log = '';

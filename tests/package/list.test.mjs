@@ -98,7 +98,8 @@ test('pages end at keys with any bytes', async (t) => {
     assert.deepEqual(await list('', { rangeEnd: 'b' }), keys.slice(0, 6));
     assert.deepEqual(await list('a', { prefix: false }), [[97]]);
     assert.deepEqual(await list('none'), []);
-    assert.equal((await collect(etcd.list('', { pageSize: 1 }))).length, keys.length);
+    const values = await collect(etcd.list('', { pageSize: 1 }), ({ value }) => value);
+    assert.equal(values.length, keys.length);
   }
 });
 

@@ -97,3 +97,8 @@ scene('a prefix and the limits of a token must not be undefined', async (stage) 
 test('npx kvorum gives no key to an archive without a key file', () => {
   assert.equal('key' in sidecarOptions({ archive: 'dir' }).archive, false);
 });
+
+scene('a token loses no claim', async () => {
+  const scope = { store: 'a', access: 'write', ttl: 60, claims: { denied: new Set([1]) } };
+  await assert.rejects(signToken(KEY, scope), /JSON cannot encode the Set/);
+});

@@ -92,7 +92,7 @@ scene(
       );
       await Promise.all([sent, unsent, assert.rejects(etcd.get('k'), /logged out/)]);
       await until('the end', () => plain.error?.code === 16 && ends.length > 0);
-      assert.deepEqual([ends, handled.error, plain.seen.at(-1)], [[16], undefined, '']);
+      assert.deepEqual([ends, handled.error, plain.seen.at(-1)], [[16], undefined, 'dropped']);
       assert.ok(presence.signal.aborted);
 
       network.cut();

@@ -214,7 +214,6 @@ scene('a token reads one prefix, and writes another', async (stage) => {
   for (const more of [
     { claims: { a: 'x'.repeat(2048) } },
     { claims: [] },
-    { claims: { denied: new Set([1]) } },
     { readPrefix: 1 },
     { readPrefix: 'room/' },
     { readPrefix: '' },
