@@ -5,7 +5,7 @@ mod write_behind;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -17,6 +17,7 @@ use units::progress::size;
 
 use self::write_behind::Syncer;
 pub(crate) use self::write_behind::WriteBehind;
+use crate::directories;
 
 /// The free space on the disk of `path`, which need not exist yet; `None` if it is not known.
 pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
@@ -130,7 +131,7 @@ impl Spool for OpenFile {
 
 /// Creates a directory that only its owner may enter, or checks that it is empty.
 pub(crate) fn create_dir(path: &str) -> Result<(), String> {
-    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    let created = directories::create(Path::new(path), directories::PRIVATE);
     let first_entry = created.and_then(|()| fs::read_dir(path)?.next().transpose());
     match first_entry {
         Ok(None) => Ok(()),

@@ -28,6 +28,7 @@
 mod archive;
 mod calls;
 mod commands;
+mod directories;
 mod file_modes;
 mod files;
 mod flags;

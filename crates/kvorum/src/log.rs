@@ -3,7 +3,7 @@
 mod rotation;
 
 use std::fmt;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, IsTerminal as _, Write, stderr, stdout};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -151,7 +151,8 @@ fn writer(outputs: &[String], rotation: Option<Rotation>) -> Result<BoxMakeWrite
             path => {
                 let url = path.strip_prefix("file://localhost").or(path.strip_prefix("file://"));
                 let path = url.unwrap_or(path);
-                let created = Path::new(path).parent().map_or(Ok(()), fs::create_dir_all);
+                let create = |dir| crate::directories::create(dir, crate::directories::BY_UMASK);
+                let created = Path::new(path).parent().map_or(Ok(()), create);
                 let opened = created.and_then(|()| match rotation {
                     Some(rotation) => RotatedFile::open(Path::new(path), rotation)
                         .map(|file| BoxMakeWriter::new(Mutex::new(file))),

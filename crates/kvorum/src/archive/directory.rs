@@ -10,6 +10,8 @@ use api::Bytes;
 use sidecar::archive::Storage;
 use tokio::task::spawn_blocking;
 
+use crate::directories;
+
 /// The name prefix of files that are still being written.
 const TEMP_PREFIX: &str = ".new-";
 
@@ -92,8 +94,8 @@ pub(super) fn with_hint(error: io::Error, setting: &str) -> anyhow::Error {
 }
 
 fn put(path: &Path, bytes: &[u8], publish: Publish) -> io::Result<bool> {
-    let dir = parent_of(path).expect("an object is in a directory");
-    create_dirs(dir)?;
+    let dir = path.parent().expect("an object is in a directory");
+    directories::create(dir, directories::BY_UMASK)?;
     let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
     let temporary = dir.join(format!("{TEMP_PREFIX}{random:x}"));
     let write = || {
@@ -108,36 +110,12 @@ fn put(path: &Path, bytes: &[u8], publish: Publish) -> io::Result<bool> {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => false,
             Err(error) => return Err(error),
         };
-        sync_dir(dir).map(|()| is_new)
+        directories::sync_parent(path).map(|()| is_new)
     };
     let written = write();
     // A leftover temporary file is harmless: its name is not that of an object.
     let _ = fs::remove_file(&temporary);
     written
-}
-
-/// Creates a directory and its parents, and makes their names durable.
-fn create_dirs(dir: &Path) -> io::Result<()> {
-    let Some(parent) = parent_of(dir).filter(|&parent| parent != dir && !dir.is_dir()) else {
-        return Ok(());
-    };
-    create_dirs(parent)?;
-    fs::create_dir_all(dir)?;
-    sync_dir(parent)
-}
-
-fn parent_of(path: &Path) -> Option<&Path> {
-    path.parent().map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent })
-}
-
-fn sync_dir(dir: &Path) -> io::Result<()> {
-    match File::open(dir)?.sync_all() {
-        // Some network file systems have no such call: their server makes a name durable.
-        Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
-            Ok(())
-        }
-        result => result,
-    }
 }
 
 /// Removes a file, and its directory if that is empty then.

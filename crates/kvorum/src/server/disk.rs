@@ -14,8 +14,7 @@
 //!  node ─ job ───────► step, step, step ─► done ─────────────────────────► node
 //! ```
 
-use std::fs::{self, DirBuilder};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
@@ -35,13 +34,12 @@ use units::progress::{Amount, Output};
 
 use super::member_dir::{self, CLAIM, DATABASE, MemberDir};
 use super::old_format::{self, PeerUrls};
+use crate::directories;
 use crate::file_modes;
 use crate::files;
 use crate::long_work;
 use crate::metrics::Metrics;
 
-/// As in etcd, only the owner may access the data directory.
-pub(super) const DIR_MODE: u32 = 0o700;
 /// The delay before retrying a batch that did not fit on the disk.
 const FULL_DISK_RETRY: Duration = Duration::from_millis(200);
 /// The interval at which an idle store thread measures the free space of its disk.
@@ -63,14 +61,12 @@ where
 {
     let path = dir.display();
     let is_new = is_empty(dir);
-    DirBuilder::new()
-        .recursive(true)
-        .mode(DIR_MODE)
-        .create(dir)
+    directories::create(dir, directories::PRIVATE)
         .with_context(|| format!("cannot create the data directory {path}"))?;
     let context = || format!("cannot use the data directory {path}");
     if is_new {
-        sync_parent(dir).with_context(context)?;
+        // Whoever has created the directory before may not have synced it.
+        dir.canonicalize().and_then(|dir| directories::sync_parent(&dir)).with_context(context)?;
     }
     let directory = open(dir).with_context(context)?;
     file_modes::restrict(dir, is_own_file);
@@ -178,11 +174,6 @@ pub(super) fn is_data_file(name: &str) -> bool {
 pub(super) fn is_empty(dir: &Path) -> bool {
     let Ok(entries) = fs::read_dir(dir) else { return true };
     !entries.flatten().any(|entry| entry.file_name().to_str().is_some_and(is_data_file))
-}
-
-/// Syncs the parent of `dir`, so that a newly created `dir` survives a power failure.
-fn sync_parent(dir: &Path) -> std::io::Result<()> {
-    fs::File::open(dir.canonicalize()?.parent().unwrap_or(Path::new("/")))?.sync_all()
 }
 
 /// An event from the disk's threads for the node.

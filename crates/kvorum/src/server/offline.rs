@@ -76,7 +76,7 @@ pub(crate) async fn open<'a>(dir: &Path) -> Result<ReadRange<'a>> {
 }
 
 fn copy_files(from: &Path, to: &Path, is_needed: &dyn Fn(&str) -> bool) -> Result<()> {
-    fs::DirBuilder::new().mode(disk::DIR_MODE).create(to)?;
+    fs::DirBuilder::new().mode(crate::directories::PRIVATE).create(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         if !is_needed(&entry.file_name().to_string_lossy()) {

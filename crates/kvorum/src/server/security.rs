@@ -1,8 +1,8 @@
 //! etcd's TLS flags for clients and peers, and the self-signed certificates of `--auto-tls`.
 
-use std::fs::{self, DirBuilder, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -13,13 +13,13 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
+use crate::directories;
 use crate::transport::tls::{Settings, Tls, TlsPolicy, check_readable};
 use crate::transport::url::ListenUrl;
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// Only its owner may read a key.
 const KEY_MODE: u32 = 0o600;
-const DIR_MODE: u32 = 0o700;
 
 /// Flags for TLS.
 #[derive(Clone, Debug, clap::Args)]
@@ -254,7 +254,7 @@ fn self_sign(dir: &Path, hosts: Vec<String>, years: u32) -> Result<(PathBuf, Pat
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let pair = KeyPair::generate()?;
-    DirBuilder::new().recursive(true).mode(DIR_MODE).create(dir)?;
+    directories::create(dir, directories::PRIVATE)?;
     let mut file =
         OpenOptions::new().create(true).write(true).truncate(true).mode(KEY_MODE).open(&key)?;
     file.write_all(pair.serialize_pem().as_bytes())?;

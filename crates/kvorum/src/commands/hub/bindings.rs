@@ -21,7 +21,7 @@ use api::identity::ClusterId;
 use serde::{Deserialize, Serialize};
 use storage::std_fs::FILE_MODE;
 
-use crate::file_modes;
+use crate::{directories, file_modes};
 
 const VERSION: u32 = 1;
 const FILE: &str = "bindings.json";
@@ -51,7 +51,7 @@ impl Bindings {
     /// Opens a data directory, and locks it until this is dropped. Creates the directory if it is
     /// missing.
     pub(crate) fn open(dir: &Path) -> Result<Self> {
-        create_dir(dir)
+        directories::create(dir, directories::BY_UMASK)
             .with_context(|| format!("cannot create the data directory {}", dir.display()))?;
         let lock = lock(dir)?;
         // On a public hub, only the members of a cluster know its name.
@@ -90,15 +90,6 @@ impl Bindings {
         self.names = names;
         Ok(())
     }
-}
-
-/// Creates a directory and its missing parents durably. Otherwise a power failure could remove
-/// them with a binding that was confirmed.
-fn create_dir(dir: &Path) -> std::io::Result<()> {
-    let dir = std::path::absolute(dir)?;
-    let missing = dir.ancestors().take_while(|dir| !dir.exists()).count();
-    fs::create_dir_all(&dir)?;
-    dir.ancestors().skip(1).take(missing).try_for_each(|parent| File::open(parent)?.sync_all())
 }
 
 fn lock(dir: &Path) -> Result<File> {

@@ -17,9 +17,9 @@ mod database;
 mod etcd_files;
 mod start;
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io::ErrorKind;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -33,8 +33,8 @@ pub(super) use self::aside::leftovers;
 pub(super) use self::database::relink;
 pub(super) use self::etcd_files::kept_in;
 pub(super) use self::start::{is_restored, prepare};
-use super::disk::DIR_MODE;
 use super::flags::{Location, Settings};
+use crate::directories;
 pub(super) use crate::restored::CLAIM;
 use crate::restored::{sync_dir, write_synced};
 
@@ -157,7 +157,7 @@ pub(super) fn is_claimed(dir: &Path) -> bool {
 }
 
 fn create_dir(path: &Path) -> Result<()> {
-    let created = DirBuilder::new().recursive(true).mode(DIR_MODE).create(path);
+    let created = directories::create(path, directories::PRIVATE);
     created.with_context(|| format!("cannot create {}", path.display()))
 }
 
