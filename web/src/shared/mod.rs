@@ -5,6 +5,7 @@
 pub mod rules {
     pub mod bytes;
     pub mod command;
+    pub mod engine;
     pub mod progress;
     pub mod text;
     pub mod throttle;

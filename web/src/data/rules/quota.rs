@@ -1,6 +1,6 @@
 //! The storage space for this site in the browser, and whether the browser may delete the data.
 
-use crate::shared::rules::text;
+use crate::shared::rules::{engine, text};
 
 /// The warning for browsers in which stored data [`expires`].
 pub const EXPIRY_WARNING: &str = "This browser removes the data of pages that you have not used \
@@ -20,8 +20,7 @@ pub struct StorageEstimate {
 /// Whether this browser deletes a site's data after seven days of browser use without a visit.
 /// WebKit does, in Safari and in all browsers on iPhones and iPads.
 pub fn expires(user_agent: &str) -> bool {
-    user_agent.contains("AppleWebKit")
-        && !["Chrome/", "Chromium/"].iter().any(|other| user_agent.contains(other))
+    engine::is_webkit(user_agent)
 }
 
 impl StorageEstimate {

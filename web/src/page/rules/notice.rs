@@ -5,7 +5,7 @@ use api::maintenance::AlarmType;
 use crate::cluster::rules::card::{Card, Location, State};
 use crate::cluster::rules::quorum::Quorum;
 use crate::page::rules::source::Source;
-use crate::shared::rules::text;
+use crate::shared::rules::{engine, text};
 
 /// A notice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +26,11 @@ pub enum Notice {
     /// The hub is on this machine, but the page is not, so the browser asks the user for permission
     /// to connect.
     AsksForHub,
+    /// The hub is on this machine and has no TLS, so the browser keeps a page on https from it.
+    BlocksHub {
+        /// The address at which the hub serves its own web UI.
+        url: String,
+    },
     /// The cluster will form once these members run.
     Forming {
         /// The names of these members.
@@ -60,8 +65,8 @@ pub struct Situation {
     pub is_hub_down: bool,
     /// Whether the tabs of this browser cannot reach each other.
     pub is_isolated: bool,
-    /// Whether the browser may be asking the user for permission to connect to the hub.
-    pub asks_for_hub: bool,
+    /// What the browser may do to keep the page from its hub: see [`own_hub_obstacle`].
+    pub hub_obstacle: Option<Notice>,
     /// The reason why a member of this page has its data in memory.
     pub in_memory: Option<String>,
     /// Whether the cluster has formed.
@@ -83,9 +88,7 @@ pub fn notices(situation: &Situation) -> Vec<Notice> {
         notices.push(Notice::OldBuild);
     }
     notices.extend(situation.cannot_host.clone().map(Notice::CannotHost));
-    if situation.asks_for_hub {
-        notices.push(Notice::AsksForHub);
-    }
+    notices.extend(situation.hub_obstacle.clone());
     let here = |card: &Card| card.state.runs() && card.location == Location::Here;
     let voters = || situation.cards.iter().filter(|(name, _)| !situation.observers.contains(name));
     let has_local_majority = voters().filter(|(_, card)| here(card)).count() > voters().count() / 2;
@@ -100,6 +103,21 @@ pub fn notices(situation: &Situation) -> Vec<Notice> {
     }
     notices.extend(situation.in_memory.clone().map(Notice::InMemory));
     notices
+}
+
+/// The notice for a page that cannot reach `hub` on this machine, if the browser may be the reason.
+pub fn own_hub_obstacle(
+    hub: &str,
+    (page_url, is_page_local): (&str, bool),
+    user_agent: &str,
+) -> Option<Notice> {
+    if !engine::is_webkit(user_agent) {
+        return (!is_page_local).then_some(Notice::AsksForHub);
+    }
+    // WebKit has no such permission, and takes loopback addresses for mixed content:
+    // https://bugs.webkit.org/show_bug.cgi?id=171934
+    let host = hub.strip_prefix("ws://").filter(|_| page_url.starts_with("https:"))?;
+    Some(Notice::BlocksHub { url: format!("http://{host}") })
 }
 
 /// The notice about missing members, if there is one.
@@ -157,6 +175,7 @@ impl Notice {
             Self::OtherTab => "This cluster runs in another tab.".into(),
             Self::InMemory(_) => "This browser cannot store files.".into(),
             Self::AsksForHub => "The hub of this cluster is on this device.".into(),
+            Self::BlocksHub { .. } => "This browser blocks the hub on this device.".into(),
             Self::Forming { awaited } => format!("Waiting for {}.", text::members(awaited)),
             Self::Away { has_older_cluster: false } => {
                 "The data of this cluster is not in this browser.".into()
@@ -211,6 +230,10 @@ impl Notice {
             Self::AsksForHub => "Your browser may ask whether this site may reach apps on this \
                  device: allow it, or the web UI cannot reach the hub or other members."
                 .into(),
+            Self::BlocksHub { url } => format!(
+                "It lets no page on https connect to a hub without TLS. Open the hub's own web UI \
+                 at {url}, or this page in Chrome."
+            ),
             Self::Forming { .. } => {
                 "A new cluster serves once a majority of its initial members runs.".into()
             }
@@ -267,9 +290,21 @@ mod tests {
     #[test]
     fn the_browsers_question_about_the_hub_is_explained() {
         let states = [State::Leader, State::Follower, State::Follower];
-        let shown = notices(&Situation { asks_for_hub: true, ..with(states) });
+        let hub_obstacle = own_hub_obstacle("ws://[::1]:1", ("https://a.test/", false), "Chrome/1");
+        let shown = notices(&Situation { hub_obstacle, ..with(states) });
         assert_eq!(shown, [Notice::AsksForHub]);
         assert!(shown[0].body(Source::Static).contains("allow it"));
+        assert_eq!(own_hub_obstacle("ws://[::1]:1", ("http://[::1]/", true), "Chrome/1"), None);
+    }
+
+    #[test]
+    fn webkit_is_not_advised_a_permission_that_it_lacks() {
+        let safari = "Mozilla/5.0 (Macintosh) AppleWebKit/605.1.15 Version/26.1 Safari/605.1.15";
+        let obstacle = |hub, page| own_hub_obstacle(hub, (page, false), safari);
+        let body = obstacle("ws://127.0.0.1:2379", "https://a.test/").unwrap().body(Source::Static);
+        assert!(body.contains("at http://127.0.0.1:2379,") && !body.contains("allow"), "{body}");
+        assert_eq!(obstacle("wss://127.0.0.1:2379", "https://a.test/"), None);
+        assert_eq!(obstacle("ws://127.0.0.1:2379", "http://a.test/"), None);
     }
 
     #[test]

@@ -148,14 +148,16 @@ impl Page {
     pub(crate) fn notices(self) -> Vec<Notice> {
         let link = self.relay.link.get();
         let named = |raised: &AlarmMember| (self.member_name(raised.member_id), raised.alarm());
+        let address = self.address();
+        let awaits_own_hub = matches!(link, Link::Opening | Link::Down) && address.has_own_hub();
+        let hub_obstacle = address.hub.filter(|_| awaits_own_hub).and_then(|hub| {
+            let page = (&*visit::base_url(), visit::is_local());
+            notice::own_hub_obstacle(&hub, page, &visit::user_agent())
+        });
         notice::notices(&Situation {
             is_old_build: link == Link::OldBuild,
             cannot_host: self.hosting.cannot_host.get(),
-            // The browser asks for permission only if a remote page connects to a hub on this
-            // machine.
-            asks_for_hub: matches!(link, Link::Opening | Link::Down)
-                && self.address().has_own_hub()
-                && !visit::is_local(),
+            hub_obstacle,
             is_hub_down: link == Link::Down,
             is_isolated: link == Link::Alone,
             in_memory: self.members.in_memory(),

@@ -82,6 +82,7 @@ fn kind(notice: &Notice) -> &'static str {
         Notice::OtherTab => "other-tab",
         Notice::InMemory(_) => "in-memory",
         Notice::AsksForHub => "asks-for-hub",
+        Notice::BlocksHub { .. } => "blocks-hub",
         Notice::Forming { .. } => "forming",
         Notice::Away { .. } => "away",
         Notice::NoMajority { .. } => "no-majority",
