@@ -60,6 +60,10 @@ enum Token<'a> {
 
 impl<'a> Reader<'a> {
     fn message(&mut self, message: &Message, out: &mut Vec<u8>) -> Result<()> {
+        // Of all messages, only transactions can be nested this deeply.
+        if self.depth >= MAX_DEPTH {
+            return Err(Invalid(api::lists::too_deep().text().into()));
+        }
         let mut seen = 0_u32;
         self.list('{', '}', |reader| {
             let start = reader.offset;

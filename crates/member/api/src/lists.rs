@@ -9,7 +9,7 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 
 use crate::error::{Error, Result};
 use crate::kv::{Compare, RequestOp, TxnRequest};
-use crate::limits::{REQUEST_OVERHEAD_BYTES, RequestLimits, TXN_OPS_MAX};
+use crate::limits::{REQUEST_OVERHEAD_BYTES, RequestLimits, TXN_DEPTH, TXN_OPS_MAX};
 use crate::session::{ClientMessage, Request};
 
 /// The memory for an operation or a comparison of a transaction.
@@ -23,17 +23,22 @@ const OP_MIN_WIRE_BYTES: usize = 4;
 const URL_BYTES: usize = 2 * size_of::<String>();
 /// The shortest item of any list on the wire: a tag and a length.
 const ITEM_MIN_WIRE_BYTES: usize = 2;
-/// The nesting of transactions at which the protobuf decoder fails.
-const DEPTH_MAX: u32 = 50;
+/// The deepest nesting of transactions that the protobuf decoder reads, in any message around them.
+const DEPTH_MAX: u32 = 48;
 /// A console's message up to this size is not measured: its lists take 128 KiB at most.
 const SMALL_BYTES: usize = 1024;
 
 /// The memory for the lists of an encoded `TxnRequest`.
 ///
 /// # Errors
-/// Refuses a long message if it is malformed, or has more operations than a valid one of its size.
+/// Refuses a long message if it is malformed, or has more operations than a valid one of its size,
+/// and any message that is nested too deeply to be decoded.
 pub fn of_txn(message: &[u8]) -> Result<usize> {
-    let counted = count_ops(message, DEPTH_MAX);
+    let mut is_too_deep = false;
+    let counted = count_ops(message, DEPTH_MAX, &mut is_too_deep);
+    if is_too_deep {
+        return Err(too_deep());
+    }
     // A short malformed message is left to the decoder, whose error says what is wrong with it.
     let ops = counted.unwrap_or(message.len() / ITEM_MIN_WIRE_BYTES);
     match counted {
@@ -42,6 +47,11 @@ pub fn of_txn(message: &[u8]) -> Result<usize> {
         Some(_) => Err(Error::TooManyOps),
         None => Err(unreadable()),
     }
+}
+
+/// The error for transactions that are nested deeper than [`TXN_DEPTH`].
+pub fn too_deep() -> Error {
+    Error::Invalid(format!("kvorum: transactions nest no deeper than {TXN_DEPTH}"))
 }
 
 /// The memory for the URLs of an encoded request that adds or updates a member.
@@ -85,7 +95,9 @@ pub fn decode_client_message(
     if message.len() > SMALL_BYTES {
         check_client_message(message, limits)?;
     }
-    ClientMessage::decode(message).map_err(|_| (None, unreadable()))
+    // The check may find the call to answer, and a limit that the decoder has met.
+    let refusal = |_| check_client_message(message, limits).err().unwrap_or((None, unreadable()));
+    ClientMessage::decode(message).map_err(refusal)
 }
 
 fn check_client_message(
@@ -134,7 +146,8 @@ fn unreadable() -> Error {
 }
 
 /// Counts operations and comparisons, including nested ones; `None` if the message is malformed.
-fn count_ops(txn: &[u8], depth: u32) -> Option<usize> {
+fn count_ops(txn: &[u8], depth: u32, is_too_deep: &mut bool) -> Option<usize> {
+    *is_too_deep = depth == 0;
     let depth = depth.checked_sub(1)?;
     let mut count = 0;
     visit_fields(txn, &mut |tag, item| {
@@ -144,7 +157,7 @@ fn count_ops(txn: &[u8], depth: u32) -> Option<usize> {
         }
         visit_fields(item.bytes()?, &mut |tag, request| {
             if tag == 4 {
-                count += count_ops(request.bytes()?, depth)?;
+                count += count_ops(request.bytes()?, depth, is_too_deep)?;
             }
             Some(())
         })

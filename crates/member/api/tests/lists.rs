@@ -86,6 +86,23 @@ fn only_transactions_that_cannot_be_valid_are_refused() {
 }
 
 #[test]
+fn a_transaction_that_is_too_deep_to_decode_gets_the_error_of_the_limit() {
+    let mut txn = Vec::new();
+    for depth in 1..=1000 {
+        let call = field(1, &[&b"\x08\x07"[..], &field(2, &field(4, &txn))].concat());
+        let refusal = lists::decode_client_message(&call, &RequestLimits::DEFAULT).err();
+        match lists::of_txn(&txn) {
+            Ok(_) => assert!(TxnRequest::decode(&*txn).is_ok() && refusal.is_none(), "{depth}"),
+            Err(error) => {
+                assert!(depth > api::limits::TXN_DEPTH && error == lists::too_deep(), "{depth}");
+                assert_eq!(refusal, Some((Some(7), error)), "{depth}");
+            }
+        }
+        txn = field(2, &field(4, &txn));
+    }
+}
+
+#[test]
 fn a_consoles_message_is_checked_before_it_is_decoded() {
     let limits = RequestLimits { list_bytes: 1000 * OP_BYTES, ..RequestLimits::DEFAULT };
     let call = |request: &[u8]| field(1, &[&b"\x08\x07"[..], &field(2, request)].concat());

@@ -149,10 +149,7 @@ fn key(key: &Bytes) -> Result<()> {
 fn txn_ops(request: &TxnRequest, limit: usize, depth: usize) -> Result<()> {
     let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
     let remaining = limit.checked_sub(longest).ok_or(Error::TooManyOps)?;
-    let nested_depth = depth.checked_sub(1).ok_or_else(|| {
-        let max_depth = limits::TXN_DEPTH;
-        Error::Invalid(format!("kvorum: transactions nest no deeper than {max_depth}"))
-    })?;
+    let nested_depth = depth.checked_sub(1).ok_or_else(api::lists::too_deep)?;
     request.compare.iter().try_for_each(compare)?;
     for op in ops(request) {
         match op {

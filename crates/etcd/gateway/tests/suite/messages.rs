@@ -28,8 +28,10 @@ fn the_deepest_transaction_that_can_be_read_can_be_decoded() {
     assert!(deepest > api::limits::TXN_DEPTH, "{deepest}");
     let bytes = call.request.protobuf(nested(deepest).as_bytes()).expect("parse the JSON");
     TxnRequest::decode(&*bytes).expect("decode the protobuf");
-    let error = call.request.protobuf(nested(deepest + 1).as_bytes()).expect_err("too deep");
-    assert!(error.0.contains("exceeded max depth"), "{}", error.0);
+    for depth in [deepest + 1, 100_000] {
+        let error = call.request.protobuf(nested(depth).as_bytes()).expect_err("too deep");
+        assert_eq!(error.0, api::lists::too_deep().text());
+    }
     let unknown = r#"{"x":"#.repeat(100_000);
     assert!(call.request.protobuf(unknown.as_bytes()).is_err());
 }
