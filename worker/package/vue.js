@@ -1,7 +1,7 @@
 // A Vue composable that returns a ref with the current key-value pairs of a range: see live.js.
 
 // @ts-ignore The application provides Vue.
-import { shallowRef, toRaw, toValue, watchPostEffect } from 'vue';
+import { shallowRef, toValue, watchPostEffect } from 'vue';
 
 import { NO_KEYS } from './client/live.js';
 import { checkOptions } from './client/options.js';
@@ -21,10 +21,9 @@ export function useLive(etcd, key, options = {}) {
   // The effect runs after the page is mounted, and therefore never on a server. It ends with its
   // scope.
   watchPostEffect((/** @type {(end: () => void) => void} */ onCleanup) => {
-    // Unwrap Vue's reactive proxy, through which the client could not access its private fields.
     // `initial` belongs to the first client and key, and must not be shown for others.
     const initial = hasBegun ? options.initial && NO_KEYS : options.initial;
-    const live = toRaw(toValue(etcd))?.live(toValue(key), {
+    const live = toValue(etcd)?.live(toValue(key), {
       ...checkOptions('live', options),
       initial,
     });

@@ -28,6 +28,7 @@ import { Retries } from './retries.js';
 import { stm } from './stm.js';
 import { take } from './take.js';
 import { REAL_TIME } from './time.js';
+import { keepUnproxied } from './unproxied.js';
 import { USERS } from './users.js';
 import { typedWatch } from './values.js';
 import { Watch } from './watch.js';
@@ -36,6 +37,7 @@ const checkName = (name) => checkArgument('the name of a lock or an election', n
 
 export class Client {
   static {
+    keepUnproxied(this, 'Client');
     limitArguments(this.prototype, {
       put: 3, get: 2, list: 2, delete: 2, txn: 2, watch: 2, live: 2, stm: 2, increment: 2, take: 2, present: 3,
       namespace: 1, compact: 2, lease: 2, resumeLease: 2, acquire: 2, resumeLock: 3, lock: 3, campaign: 3,

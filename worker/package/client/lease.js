@@ -5,6 +5,7 @@ import { Code, EtcdError } from './error.js';
 import { checkOptions } from './options.js';
 import { repeat } from './repeat.js';
 import { demandedMs } from './retries.js';
+import { keepUnproxied } from './unproxied.js';
 
 // The least time for one renewal, and the pause after one that has failed.
 const ATTEMPT_MS = 1000;
@@ -15,6 +16,7 @@ const TIMED_OUT = 'The operation was aborted due to timeout';
 
 export class Lease {
   static {
+    keepUnproxied(this, 'Lease');
     limitArguments(this.prototype, { timeToLive: 1, revoke: 0 });
   }
 

@@ -5,6 +5,7 @@ import { isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 import { checkRange, shown } from './options.js';
 import { withText } from './text.js';
+import { keepUnproxied } from './unproxied.js';
 import { typed } from './values.js';
 
 /**
@@ -37,6 +38,10 @@ const NEWEST = -1;
 const isTooLarge = (error) => isKind(error, 'AnswerTooLarge', 'MessageTooLarge');
 
 export class Listing {
+  static {
+    keepUnproxied(this, 'Listing');
+  }
+
   #get;
   #first;
   #end;

@@ -21,6 +21,7 @@ import { Retries } from './retries.js';
 import { anySignal, withSignals } from './signals.js';
 import { exactText, lacksText } from './text.js';
 import { REAL_TIME } from './time.js';
+import { keepUnproxied } from './unproxied.js';
 import { exactValue } from './values.js';
 import { IS_WORKER } from './worker-requests.js';
 
@@ -120,6 +121,10 @@ function statusOf(isWatching, pending, contact) {
 }
 
 export class Live {
+  static {
+    keepUnproxied(this, 'Live');
+  }
+
   #source;
   #options;
   /** @type {Set<Listener>} */

@@ -5,6 +5,7 @@ import { limitArguments } from './arguments.js';
 import { Claim } from './claim.js';
 import { Code, EtcdError } from './error.js';
 import { checkOptions } from './options.js';
+import { keepUnproxied } from './unproxied.js';
 
 /**
  * @import {
@@ -60,6 +61,7 @@ export async function campaign(parts, name, value, options) {
 /** Leads an election, until it resigns or loses its key. */
 class Leadership {
   static {
+    keepUnproxied(this, 'Leadership');
     limitArguments(this.prototype, { proclaim: 2, resign: 0 });
   }
 

@@ -12,6 +12,7 @@ import { BYTES } from './option-types.js';
 import { checkOptions } from './options.js';
 import { withOutcome } from './outcome.js';
 import { pauses, sleep } from './pauses.js';
+import { keepUnproxied } from './unproxied.js';
 import { exactValue } from './values.js';
 
 /** @import { CallOptions, Client, Data, Operation, StmPutOptions, ValueType } from '../index.js' */
@@ -21,6 +22,10 @@ import { exactValue } from './values.js';
 
 /** One call of the function, with its reads and writes. */
 class Attempt {
+  static {
+    keepUnproxied(this, 'Stm');
+  }
+
   #etcd;
   #signal;
   /**

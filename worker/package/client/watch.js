@@ -7,6 +7,7 @@ import { Code, EtcdError } from './error.js';
 import { rangeOf } from './keys.js';
 import { eventOf, revisionOf } from './messages.js';
 import { linkSignals } from './signals.js';
+import { keepUnproxied } from './unproxied.js';
 import { TOO_FAR_BEHIND, WatchPause } from './watch-pause.js';
 
 const PATH = '/v3/watch';
@@ -26,6 +27,7 @@ const sizeOf = ({ kv, prev_kv: before }) => kv.key.length + (kv.value?.length ??
 
 export class Watch {
   static {
+    keepUnproxied(this, 'Watch');
     limitArguments(this.prototype, { close: 0 });
   }
 

@@ -1,6 +1,7 @@
 // Time for members on the thread of their caller.
 
 import { REAL_TIME, nextTurn } from '../client/time.js';
+import { keepUnproxied } from '../client/unproxied.js';
 import { yieldingMicrotasks } from './microtasks.js';
 
 // A timer that is late by more than this was kept waiting by the caller.
@@ -72,6 +73,10 @@ export class SteadyClock extends Events {
 
 /** Time that passes only when it is told to: `open({ clock })` takes one. */
 export class Clock extends Events {
+  static {
+    keepUnproxied(this, 'Clock');
+  }
+
   #now = 0;
   #timers = new Map();
   #last = 0;

@@ -10,6 +10,7 @@ import { TEXT } from '../client/option-types.js';
 import { checkOptions, shown } from '../client/options.js';
 import { concat } from '../client/protobuf.js';
 import { clientTime, holdProcess } from '../client/time.js';
+import { keepUnproxied } from '../client/unproxied.js';
 import { Connection } from './connection.js';
 import { noLeaseId } from './refusals.js';
 import { encodeState } from './state.js';
@@ -22,6 +23,10 @@ import { encodeState } from './state.js';
 const DELAY_MAX_MS = 60_000;
 
 export class TestCluster {
+  static {
+    keepUnproxied(this, 'TestCluster');
+  }
+
   #members;
   #options;
   /**
