@@ -8,6 +8,7 @@ import { Code, EtcdError } from './error.js';
 import { HeldLocks } from './held-locks.js';
 import { keyOf, prefixed } from './keys.js';
 import { addPrefixes, stripPrefixes } from './namespace.js';
+import { checkNesting } from './nesting.js';
 import { withOutcome } from './outcome.js';
 import { Session } from './session.js';
 import { Users } from './users.js';
@@ -131,6 +132,7 @@ export class Calls {
    * @param {boolean} isRead
    */
   async json(path, given, signal, isRead) {
+    checkNesting(given);
     const request = addPrefixes(this.namespace, path, given);
     return stripPrefixes(this.namespace, path, await this.#send({ path, request, signal, isRead }));
   }

@@ -4,6 +4,7 @@
 
 import { toBytes } from './bytes.js';
 import { keyOf, prefixed, rangeOf } from './keys.js';
+import { checkDepth } from './nesting.js';
 import { checkOptions } from './options.js';
 import { ttlField } from './ttl.js';
 import { wellFormed } from './well-formed.js';
@@ -85,12 +86,13 @@ export function deleteRequest(namespace, data, options = {}) {
 }
 
 /** @param {Key} namespace @param {Txn} given @returns {Request} */
-export function txnRequest(namespace, given) {
+export function txnRequest(namespace, given, depth = 1) {
+  checkDepth(depth);
   const txn = checkOptions('a transaction', given);
   return {
     compare: txn.if?.map((condition) => compare(namespace, condition)),
-    success: txn.then?.map((op) => operation(namespace, op)),
-    failure: txn.else?.map((op) => operation(namespace, op)),
+    success: txn.then?.map((op) => operation(namespace, op, depth)),
+    failure: txn.else?.map((op) => operation(namespace, op, depth)),
   };
 }
 
@@ -110,12 +112,12 @@ function compare(namespace, given) {
   return { key, range_end, result, target, [field]: convert(condition[about[0]]) };
 }
 
-/** @param {Key} namespace @param {any} op */
-function operation(namespace, op) {
+/** @param {Key} namespace @param {any} op @param {number} depth that of its transaction */
+function operation(namespace, op, depth) {
   const [name, another] = Object.keys(op ?? {}).filter((field) => op[field] !== undefined);
   const args = [op?.[name]].flat();
   if (another === undefined && args.length <= ARGUMENTS[name]) {
-    if (name === 'txn') return { request_txn: txnRequest(namespace, op.txn) };
+    if (name === 'txn') return { request_txn: txnRequest(namespace, op.txn, depth + 1) };
     const { [ARGUMENTS[name] - 1]: given = {} } = args;
     const [[key, value], options] = [args, checkOptions(`a ${name} in a transaction`, given)];
     if (name === 'put') return { request_put: putRequest(namespace, key, value, options) };

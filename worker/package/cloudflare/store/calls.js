@@ -2,7 +2,9 @@
 
 import { EXPIRED } from '../../client/protocol.js';
 import { Code, EtcdError } from '../../client/error.js';
+import { checkNesting, tooDeep } from '../../client/nesting.js';
 import { shown } from '../../client/options.js';
+import { WRITE } from '../../client/ttl.js';
 import { REQUEST_BYTES } from '../../http/routes.js';
 
 /** @import { Access, TokenLimits } from '../index.js' */
@@ -153,13 +155,18 @@ export function parseRequest(text) {
   /** @type {(name: string, value: unknown, context?: { source?: string }) => unknown} */
   const exactly = (_, value, context) =>
     typeof value === 'number' && !Number.isSafeInteger(value) ? context?.source : value;
+  let request;
   try {
-    const request = JSON.parse(text.trim() || '{}', /\d{16}/.test(text) ? exactly : undefined);
-    if (request?.constructor === Object) return request;
-  } catch {
-    // Fall through to the error below, which covers all malformed requests.
+    request = JSON.parse(text.trim() || '{}', /\d{16}/.test(text) ? exactly : undefined);
+  } catch (error) {
+    // With a reviver, the parser itself overflows the stack. The error below covers all others.
+    if (error instanceof RangeError) throw tooDeep();
   }
-  throw new EtcdError(Code.InvalidArgument, 'the request is not an object in JSON');
+  if (request?.constructor !== Object)
+    throw new EtcdError(Code.InvalidArgument, 'the request is not an object in JSON');
+  checkNesting(request);
+  checkNesting(request[WRITE]);
+  return request;
 }
 
 /**

@@ -11,6 +11,7 @@ import { Code, EtcdError } from '../../client/error.js';
 import { PRESENT } from '../../client/presence.js';
 import { LEAVE } from '../../client/protocol.js';
 import { concat } from '../../client/protobuf.js';
+import { tooDeep } from '../../client/nesting.js';
 import { TXN_DEPTH } from '../../generated/constants.js';
 import { PROBES } from '../../http/routes.js';
 import { ENDS_WITH_KEYS, REPLACES } from '../../client/ttl.js';
@@ -21,8 +22,7 @@ import { checkSize } from './limits.js';
 /** @import { Rates } from './limits.js' */
 
 /**
- * The deepest nesting that is rebuilt. It exceeds the member's limit, so that the caller normally
- * gets the member's own error.
+ * The deepest nesting that is rebuilt. The member checks the exact limit.
  */
 const DEPTH_MAX = TXN_DEPTH + 2;
 /** The most distinct leases in one request. */
@@ -181,8 +181,7 @@ class Rebuilder {
 
   /** @param {any} message @param {number} depth @returns {Record<string, unknown>} */
   #txn(message, depth) {
-    if (depth > DEPTH_MAX)
-      throw new EtcdError(Code.InvalidArgument, 'the transactions are nested too deeply');
+    if (depth > DEPTH_MAX) throw tooDeep();
     const operation = (/** @type {any} */ one) => ({
       ...part(one, 'request_range', (range) => this.#range(range)),
       ...part(one, 'request_put', (put) => this.#put(put)),
