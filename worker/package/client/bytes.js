@@ -1,11 +1,10 @@
 // Texts and bytes in etcd's JSON, which has both in base64.
 
 import { BLOB_ADVICE, isBlob } from './blobs.js';
+import { textDecoder } from './decoder.js';
 import { wellFormed } from './well-formed.js';
 
 const encoder = new TextEncoder();
-// By default a decoder drops U+FEFF at the beginning of a text.
-const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 // As many bytes become a text at once: more would be too many arguments.
 const PIECE_BYTES = 32 * 1024;
 
@@ -25,8 +24,9 @@ const describe = (value) => (value === null ? 'null' : `of type ${typeof value}`
 
 export function toBase64(value) {
   const bytes = toBytes(value);
+  // For a bare `Buffer`, Parcel demands a polyfill: https://parceljs.org/features/node-emulation/
   if (globalThis.Buffer) {
-    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
+    return globalThis.Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
   }
   if (bytes.toBase64) return bytes.toBase64();
   let binary = '';
@@ -37,13 +37,13 @@ export function toBase64(value) {
 }
 
 export function fromBase64(text) {
-  if (globalThis.Buffer) return new Uint8Array(Buffer.from(text, 'base64'));
+  if (globalThis.Buffer) return new Uint8Array(globalThis.Buffer.from(text, 'base64'));
   if (Uint8Array.fromBase64) return Uint8Array.fromBase64(text);
   return Uint8Array.from(atob(text), (byte) => byte.charCodeAt(0));
 }
 
 /** Bytes as a text; what is no UTF-8 in them becomes U+FFFD. */
-export const toText = (bytes) => decoder.decode(bytes);
+export const toText = textDecoder(false);
 
 /** A text in base64 as a text. */
 export const textFromBase64 = (text) => toText(fromBase64(text));

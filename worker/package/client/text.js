@@ -2,16 +2,10 @@
 // came back with U+FFFD in place of its bytes would be damaged as soon as the caller writes it again.
 
 import { toText } from './bytes.js';
+import { textDecoder } from './decoder.js';
 
-// By default a decoder drops U+FEFF at the beginning of a text.
-const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/**
- * Throws if the bytes are not text.
- *
- * @param {Uint8Array} bytes
- */
-export const strictText = (bytes) => decoder.decode(bytes);
+/** Throws if the bytes are not text. */
+export const strictText = textDecoder(true);
 
 /**
  * Throws if the bytes are not text. The error has them in `bytes`, so that nothing is lost.
