@@ -2,8 +2,10 @@
 
 /// <reference types="node" />
 
-import { link, mkdir, open, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { link, open, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+
+import { NO_DIRECTORY_SYNC, createDirectory, flushDrive } from './durable.js';
 
 /**
  * Returns a catch handler that ignores errors with these codes.
@@ -17,13 +19,14 @@ const ignoring =
     return undefined;
   };
 
-/** @param {string} path */
+/** @param {import('node:fs/promises').FileHandle} file */
+const sync = (file) => file.sync().then(() => flushDrive(file.fd));
+
+/** Unlike that of durable.js, this does not block the member's thread. @param {string} path */
 async function syncDirectory(path) {
   const directory = await open(path);
-  // Windows and some network file systems have no such call: they make a name durable themselves.
-  await directory
-    .sync()
-    .catch(ignoring('EINVAL', 'ENOTSUP', 'ENOSYS', 'EPERM'))
+  await sync(directory)
+    .catch(ignoring(...NO_DIRECTORY_SYNC))
     .finally(() => directory.close());
 }
 
@@ -59,18 +62,16 @@ export class Directory {
   async #put(name, bytes, publish) {
     const path = resolve(this.#path, name);
     const temporary = join(dirname(path), `.new-${crypto.randomUUID()}`);
-    const firstNew = await mkdir(dirname(path), { recursive: true });
+    createDirectory(dirname(path), 0o777);
     try {
       // The archive holds all data, so only its owner may read it.
       const file = await open(temporary, 'wx', 0o600);
       await file
         .writeFile(bytes)
-        .then(() => file.sync())
+        .then(() => sync(file))
         .finally(() => file.close());
       const isNew = (await publish(temporary, path)) === true;
-      for (let named = path; named.length >= (firstNew ?? path).length; named = dirname(named)) {
-        await syncDirectory(dirname(named));
-      }
+      await syncDirectory(dirname(path));
       return isNew;
     } finally {
       await rm(temporary, { force: true });

@@ -1,12 +1,13 @@
 // A member's directory on Node's file system, as the module wants it.
 
 import {
-  chmodSync, closeSync, constants, existsSync, fdatasyncSync, fstatSync, fsyncSync, ftruncateSync, mkdirSync,
-  openSync, readSync, readdirSync, realpathSync, statSync, statfsSync, unlinkSync, writeSync,
+  chmodSync, closeSync, constants, existsSync, fstatSync, ftruncateSync,
+  openSync, readSync, readdirSync, realpathSync, statSync, unlinkSync, writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 import { replaceDatabaseLink } from './database-link.js';
+import { createDirectory, syncData, syncDirectory } from './durable.js';
 import { freeBytes } from './free-space.js';
 import { isLockFile, own } from './owner.js';
 
@@ -35,13 +36,6 @@ function attempt(work) {
   } catch (error) {
     throw browsers(error);
   }
-}
-
-export function syncDirectory(path) {
-  if (process.platform === 'win32') return;
-  const fd = openSync(path, constants.O_RDONLY);
-  fsyncSync(fd);
-  closeSync(fd);
 }
 
 // Takes other users' permissions from a file, such as a copy has. Windows has no such modes.
@@ -122,8 +116,7 @@ class Handle {
   }
 
   #need(bytes) {
-    const { bavail, bsize } = statfsSync(this.#path);
-    if (bavail * bsize >= bytes) return;
+    if ((freeBytes(this.#path) ?? Infinity) >= bytes) return;
     const text = `${this.#path} needs ${bytes} bytes more, and there is no such room`;
     throw Object.assign(new Error(text), { code: 'ENOSPC' });
   }
@@ -160,7 +153,7 @@ class Handle {
   }
 
   flush() {
-    attempt(() => fdatasyncSync(this.#fd));
+    attempt(() => syncData(this.#fd));
     // Writes to a deleted file succeed, and must not be acknowledged.
     if (fstatSync(this.#fd).nlink === 0) this.#onUnlinked?.();
   }
@@ -182,7 +175,7 @@ export class NodeFiles {
 
   // Opens a directory, and makes it if it is missing. Nobody else may have it open.
   static async open(path) {
-    mkdirSync(path, { recursive: true, mode: 0o700 });
+    createDirectory(path);
     syncDirectory(dirname(path));
     const files = new NodeFiles();
     files.#path = realpathSync(path);

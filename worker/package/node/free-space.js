@@ -2,6 +2,8 @@
 
 import { statfsSync } from 'node:fs';
 
+import { isPermitted } from './permissions.js';
+
 /**
  * The bytes that this user may still write to the disk of a directory; `undefined` if the runtime or the file
  * system does not tell.
@@ -9,8 +11,12 @@ import { statfsSync } from 'node:fs';
  */
 export function freeBytes(path) {
   try {
-    const { bavail, blocks, bsize } = statfsSync(path);
-    return blocks * bsize > 0 ? bavail * bsize : undefined;
+    if (!isPermitted({ name: 'sys', kind: 'statfs' })) return undefined;
+    // Bun 1.3 cuts plain numbers to 32 bits: https://github.com/oven-sh/bun/issues/31510
+    const { bavail, blocks, bsize } = statfsSync(path, { bigint: true });
+    // ramfs has no size, nor has any disk in Bun 1.3 on Intel Macs:
+    // https://github.com/oven-sh/bun/issues/31133
+    return blocks * bsize > 0 && bavail >= 0 ? Number(bavail * bsize) : undefined;
   } catch {
     return undefined;
   }

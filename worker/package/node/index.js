@@ -1,11 +1,12 @@
 // The package in Node.
 
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 
 import { batched, ports } from '../host/batch.js';
 import { connector } from '../client/connect.js';
+import { createDirectory } from './durable.js';
 import { NodeFiles } from './files.mjs';
 import { opener } from '../host/open.js';
 import { storeOpener, storeRestorer } from '../host/open-store.js';
@@ -53,7 +54,7 @@ const platform = {
   openFiles: NodeFiles.open,
 
   async names(dir) {
-    await mkdir(dir, { recursive: true, mode: 0o700 });
+    createDirectory(dir);
     return readdir(dir);
   },
 

@@ -2,12 +2,12 @@
 
 /// <reference types="node" />
 
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import { isKind } from '../client/error-kinds.js';
 import { MEMBER } from '../host/replace.js';
-import { syncDirectory } from './files.mjs';
+import { createDirectory, syncDirectory } from './durable.js';
 import { isLockFile, own } from './owner.js';
 
 /** @import { Steps } from '../host/replace.js' */
@@ -24,7 +24,7 @@ export const replacing = {
     let release;
     try {
       release = await lock(join(dirname(staging), MEMBER, STAGING_LOCK));
-      await create(staging);
+      createDirectory(staging);
       return release;
     } catch (error) {
       release?.();
@@ -47,25 +47,20 @@ export const replacing = {
 
   async moveFiles(from, to) {
     for (const name of await dataIn(from)) await rename(join(from, name), join(to, name));
-    [to, from].forEach(syncDirectory);
+    for (const folder of [to, from]) syncDirectory(folder);
   },
 
   sync: syncDirectory,
 };
 
 /** @param {string} folder */
-async function create(folder) {
-  if (await mkdir(folder, { recursive: true, mode: 0o700 })) syncDirectory(dirname(folder));
-}
-
-/** @param {string} folder */
 async function lock(folder) {
-  await create(folder);
+  createDirectory(folder);
   return own(folder);
 }
 
 /** @param {string} folder */
 async function dataIn(folder) {
-  await create(folder);
+  createDirectory(folder);
   return (await readdir(folder)).filter((name) => !isLockFile(name));
 }
