@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as vite8 from 'vite';
 
+import { FileServer } from '../lib/files.mjs';
 import { Project } from '../lib/package.mjs';
 import { freePorts } from '../lib/ports.mjs';
 import { scene } from '../lib/scene.mjs';
@@ -100,6 +101,37 @@ scene(
     await withPackages(project, ['esbuild']);
     await run(project, await follow(project, 'esbuild'));
     assert.equal(await run(project, 'cd dist; node app.js; node single.js'), `${SAYS}\n${SAYS}\n`);
+  },
+  LONG,
+);
+
+scene(
+  'Parcel with its defaults, and each entry point for pages',
+  async (stage) => {
+    const project = await Project.create(stage.dir);
+    // Parcel does not start with the newest @lezer/lr.
+    await withPackages(project, ['parcel@2.16', '@lezer/lr@1.4.2', 'react', 'vue']);
+    const entries =
+      'client testing react vue svelte better-auth rate-limit unstorage cloudflare/client';
+    const imports = entries
+      .split(' ')
+      .map((name, n) => `import * as entry${n} from 'kvorum/${name}'; self.e${n} = entry${n};`);
+    await project.write(
+      'app.js',
+      `${imports.join('\n')}
+      import { openStore } from 'kvorum';
+      openStore({ dir: 'data' }).then(async (etcd) => {
+        await etcd.put('key1', 'value1');
+        await new Response(await etcd.backup()).blob();
+        await (await e1.cluster()).client.put('a', '1');
+        document.querySelector('pre').textContent = (await etcd.get('key1')).kvs[0].value;
+      });`,
+    );
+    await project.write('index.html', '<pre></pre><script type="module" src="./app.js"></script>');
+    await run(project, 'parcel build index.html --no-autoinstall && touch dist/favicon.ico');
+    const files = stage.ends(await FileServer.start(join(project.dir, 'dist')));
+    const { page } = await (await stage.browser(files)).open('/');
+    await until('the page to show the value', async () => (await page.innerText('pre')) === SAYS);
   },
   LONG,
 );

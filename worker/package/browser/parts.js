@@ -1,5 +1,4 @@
-// Finds the files that members need besides the page's script: the wasm modules, and the script
-// for threads. Some bundlers do not include them, so options can override their URLs.
+// Finds the wasm modules. Some bundlers do not include them, so options can override their URLs.
 
 /// <reference lib="dom" />
 
@@ -53,22 +52,3 @@ export const sidecarModule = compiler(
   'kvorum_sidecar_bg.wasm',
   'sidecarWasm',
 );
-
-/**
- * Starts a thread. `failed` is called with the reason if it ends.
- *
- * @param {string | URL | undefined} url
- * @param {(reason: string) => void} failed
- */
-export function startThread(url, failed) {
-  // Bundlers recognise only this exact expression.
-  const start = () => new Worker(new URL('./thread.js', import.meta.url), { type: 'module' });
-  const worker = url ? new Worker(url, { type: 'module' }) : start();
-  worker.onerror = ({ message }) =>
-    failed(
-      message ||
-        'the script kvorum/thread could not be ' +
-          `loaded: ${advice('thread')}, and allow it in the page's worker-src policy`,
-    );
-  return worker;
-}

@@ -1,7 +1,7 @@
 // The Workers in which members run.
 
 import { batched, ports } from '../host/batch.js';
-import { startThread } from './parts.js';
+import { startThread } from './workers.js';
 
 /** A Worker that can run one member after another. */
 export class Thread {

@@ -49,7 +49,8 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
  *   `replace: true`.
  * @property {never} DirectoryLost The directory was deleted or replaced, or the browser has cleared it.
  *   Open it again.
- * @property {never} NoStorage The browser gives the page no files. Open without `dir`.
+ * @property {never} NoStorage The browser gives the page no files, or no Worker. Do what the
+ *   message says, or open one member without `dir`.
  * @property {never} TabFrozen The tab that runs the members does not answer. Switch to it, or close it.
  * @property {never} StillStarting The members of a directory are still starting in another tab. Try
  *   again later.

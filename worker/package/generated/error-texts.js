@@ -28,6 +28,7 @@ export const ERROR_TEXTS = [
   ['InvitationNeeded', "this member needs an invitation"],
   ['JoinRefused', "kvorum: this member is refused: "],
   ['DirectoryLost', "the directory * was *", 15],
+  ['NoStorage', "kvorum: no Worker can be started"],
   ['Overloaded', "the memory of this isolate is taken"],
   ['Overloaded', "store *Durable Object is overloaded", 8],
   ['Overloaded', "store *is generating too much load", 8],

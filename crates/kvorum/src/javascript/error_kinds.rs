@@ -34,6 +34,7 @@ const SCRIPT_TEXTS: &[Text] = &[
     ("InvitationNeeded", "this member needs an invitation", None),
     ("JoinRefused", "kvorum: this member is refused: ", None),
     ("DirectoryLost", "the directory * was *", Some(15)),
+    ("NoStorage", "kvorum: no Worker can be started", None),
     ("Overloaded", "the memory of this isolate is taken", None),
     ("Overloaded", "store *Durable Object is overloaded", Some(8)),
     ("Overloaded", "store *is generating too much load", Some(8)),
