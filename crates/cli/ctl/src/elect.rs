@@ -10,7 +10,7 @@ use recipes::election::{Observer, campaign};
 
 use crate::host::Host;
 use crate::methods;
-use crate::session::{Session, first};
+use crate::session::{KEY_DELETED, Session, first};
 use crate::shell::{Client, Failure, Shell, text};
 use crate::watches::Watches;
 
@@ -91,7 +91,14 @@ async fn hold<H: Host>(
             interrupted.await;
             Ok(())
         };
-        first(lost, held).await
+        let held_to_the_end = async {
+            let result = held.await;
+            match session.was_deleted(&key, revision).await {
+                Ok(true) => Err(Failure::error(expired(KEY_DELETED))),
+                read => result.and(read.map(drop)),
+            }
+        };
+        first(lost, held_to_the_end).await
     };
     let ended = async {
         session.keep_alive().await;

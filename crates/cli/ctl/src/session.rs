@@ -19,6 +19,9 @@ use crate::watches::Watches;
 /// The pause after a renewal that was refused. The lease may still exist.
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);
 
+/// A reason for the loss of a lock.
+pub(crate) const KEY_DELETED: &str = "its key is deleted";
+
 pub(crate) struct Session<'c, H: Host> {
     client: &'c Client<'c, H>,
     pub(crate) lease: i64,
@@ -89,7 +92,7 @@ impl<'c, H: Host> Session<'c, H> {
         };
         let deleted = async {
             self.until_deleted(key, revision).await;
-            "its key is deleted".into()
+            KEY_DELETED.into()
         };
         first(unconfirmed, deleted).await
     }
@@ -122,6 +125,16 @@ impl<'c, H: Host> Session<'c, H> {
                 Err(_) => return pending().await,
             }
         }
+    }
+
+    /// Reads whether the key, which existed at this revision, was deleted since, within
+    /// `--command-timeout`. A watch reports a deletion only some time later.
+    pub(crate) async fn was_deleted(&self, key: &Bytes, revision: i64) -> Result<bool, Failure> {
+        let client = self.client;
+        let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
+        let read = client.call_with_retries::<methods::Range>(read);
+        let read = client.with_command_timeout(&client.cluster(), read).await?;
+        Ok(read.kvs.iter().all(|kv| kv.create_revision > revision))
     }
 
     /// Revokes the lease, which deletes its key, within `--command-timeout`.

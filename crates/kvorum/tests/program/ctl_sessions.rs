@@ -136,6 +136,17 @@ async fn a_lost_lock_stops_its_command() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lock_that_is_lost_just_before_its_command_ends_is_reported() {
+    let server = start_one().await;
+    // The holder is stopped, so it finds the deletion and the command's end at the same time.
+    let delete = format!("'{KVORUM}' ctl --endpoints {} del $ETCD_LOCK_KEY", server.address());
+    let script = format!("kill -STOP $PPID; {delete}; (sleep 0.1; kill -CONT $PPID) &");
+    let mut holder = Running::start(&server, &["lock", "l", "--", "sh", "-c", &script]);
+    assert_eq!(wait_for_exit(&mut holder.child).code(), Some(1));
+    assert!(holder.printed().contains("its key is deleted"), "{}", holder.printed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_waiter_that_is_interrupted_leaves_no_key() {
     let server = start_one().await;
     let holder = Running::start(&server, &["lock", "l"]);
