@@ -71,6 +71,14 @@ export function moving(from, move) {
   };
 }
 
+/** A `fetch` that loses the answer to an applied write, refills its key, and then goes elsewhere. */
+const refilling = (connect, from, to, key) =>
+  moving(from, async () => {
+    const other = connect(from);
+    await other.put(key, '1').finally(() => other.close());
+    return to;
+  });
+
 /** Ends the loop of a client that takes each of its copies for a conflict. */
 function bounded(fetch) {
   let count = 0;
@@ -121,6 +129,16 @@ export async function checkSwapsAt({ connect: connectTo }, a, b) {
     'all requests in turn': [inTurn, true],
     'another process from the copy on': [() => moving(a, () => b), false],
   });
+
+  // The copy would have an effect of its own.
+  for (const name of ['take', 'txn']) {
+    const [key, other] = [`${name}, refilled`, connect(a)];
+    const etcd = connect(refilling(connect, a, b, key));
+    await other.put(key, '1');
+    await assert.rejects(SWAPS[name].call(etcd, key), { kind: 'NoAnswer', notApplied: false });
+    assert.equal((await other.get(key)).kvs[0]?.value, '1', key);
+    await Promise.all([etcd.close(), other.close()]);
+  }
 
   const clients = [a, a, b, b].map(connect);
   const sums = await Promise.all([...clients, ...clients].map((etcd) => etcd.increment('shared')));

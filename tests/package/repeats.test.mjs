@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 
 import { startEtcd } from '../lib/etcd.mjs';
@@ -15,6 +16,14 @@ async function listening(t) {
   const etcd = await kvorum.open({ listen: 'http://127.0.0.1:0' });
   t.after(() => etcd.close());
   return etcd;
+}
+
+/** Gives this process the `navigator` of another runtime. Returns a function that undoes that. */
+function asRuntime(userAgent) {
+  const own = Object.getOwnPropertyDescriptor(globalThis, 'navigator') ?? { value: undefined };
+  const value = userAgent && { userAgent };
+  Object.defineProperty(globalThis, 'navigator', { value, configurable: true });
+  return () => Object.defineProperty(globalThis, 'navigator', own);
 }
 
 const put = (url, init) =>
@@ -72,6 +81,7 @@ scene('swaps at a server that restarts', async (stage) => {
 
 scene('a failed swap at another member of etcd has an unknown outcome', async (stage) => {
   const { url } = await startEtcd(stage);
+  stage.ends({ end: asRuntime(BROWSER) });
   const asAnotherMember = async (...request) => {
     const answer = await (await at(url)(...request)).json();
     return Response.json({ ...answer, header: { ...answer.header, member_id: '1' } });
@@ -81,16 +91,53 @@ scene('a failed swap at another member of etcd has an unknown outcome', async (s
   await checkSwaps(connect, at(url), { moved: [route, false] }, ['increment', 'stm']);
 });
 
-test("with Node's own fetch, a condition may fail at any member of etcd", async (t) => {
-  let member = 0;
-  const etcds = createServer((request, response) => {
-    request.resume();
-    response.end(JSON.stringify({ header: { member_id: `${(member += 1)}`, revision: '1' } }));
+const BROWSER = 'Mozilla/5.0';
+const ON_K = [{ key: 'k', value: 'old' }];
+const PUTS_K = { if: ON_K, then: [{ put: ['k', 'new'] }] };
+
+/** A runtime, a txn that fails, whether others write meanwhile, and whether that is certain. */
+const FAILURES = [
+  [undefined, PUTS_K, true, true],
+  ['Node.js/22', PUTS_K, true, true],
+  ['Cloudflare-Workers', PUTS_K, true, true],
+  ['Deno/2.9.0', PUTS_K, true, false],
+  ['Bun/1.3.11', PUTS_K, true, false],
+  [BROWSER, PUTS_K, true, false],
+  [BROWSER, PUTS_K, false, true],
+  [BROWSER, { if: ON_K, then: [{ put: ['other', 'new'] }, { get: 'k' }] }, true, true],
+  [BROWSER, { if: ON_K, then: [{ delete: 'other' }] }, true, true],
+  [BROWSER, { if: ON_K, then: [{ delete: ['', { prefix: true }] }] }, true, false],
+  [BROWSER, { if: ON_K, then: [{ txn: PUTS_K }] }, true, false],
+];
+
+test('a condition fails at any member of etcd, unless a copy may have made it false', async (t) => {
+  for (const [userAgent, swap, isBusy, isCertain] of FAILURES) {
+    const restore = asRuntime(userAgent);
+    let member = 0;
+    const fetch = async () =>
+      Response.json({ header: { member_id: `${++member}`, revision: `${isBusy ? member : 1}` } });
+    const etcd = kvorum.connect('http://127.0.0.1', { fetch });
+    t.after(() => etcd.close());
+    await etcd.get('k');
+    const outcome = await etcd
+      .txn(swap)
+      .then(
+        ({ succeeded }) => succeeded,
+        ({ kind }) => kind,
+      )
+      .finally(restore);
+    assert.equal(outcome, isCertain ? false : 'NoAnswer', JSON.stringify([userAgent, swap]));
+  }
+});
+
+test("with Node's own fetch, a swap that never finds its process runs at any", async (t) => {
+  let process = 0;
+  const members = createServer(async (request, response) => {
+    const isBound = (await json(request)).kvorum_request.split(',').length > 3;
+    response.end(JSON.stringify(isBound ? { kvorum_process: ++process } : { header: {} }));
   });
-  await once(etcds.listen(0, '127.0.0.1'), 'listening');
-  const etcd = kvorum.connect(`http://127.0.0.1:${etcds.address().port}`);
-  t.after(() => etcd.close().finally(() => etcds.close().closeAllConnections()));
-  await etcd.get('k');
-  const swap = { if: [{ key: 'k', value: 'old' }], then: [{ put: ['k', 'new'] }] };
-  assert.equal((await etcd.txn(swap)).succeeded, false);
+  await once(members.listen(0, '127.0.0.1'), 'listening');
+  const etcd = kvorum.connect(`http://127.0.0.1:${members.address().port}`);
+  t.after(() => etcd.close().finally(() => members.close().closeAllConnections()));
+  assert.equal((await etcd.txn(PUTS_K)).succeeded, false);
 });

@@ -5,10 +5,10 @@
 // So a swap is bound to one process, and all others answer with their own number instead of running
 // it (crates/etcd/callers/src/repeats.rs).
 //
-//   bound to nobody ── refused by P ──► bound to P ── refused by others ──► unbound
-//         │ run by a store, or etcd          │ run by P                        │ no effect
-//         ▼                                  ▼                                 ▼
-//       answer                             answer                        unknown outcome
+//   bound to nobody ── refused by P ──► bound to P ── refused by others ──► unknown outcome,
+//         │ run by a store, or etcd          │ run by P                     or unbound where
+//         ▼                                  ▼                              nothing is repeated
+//       answer                             answer
 
 import { hadNoEffect, unknownOutcome } from './outcome.js';
 import { newId } from './request-id.js';
@@ -27,8 +27,14 @@ const KNOWN_MS = 1000;
 const BOUND_ATTEMPTS = 24;
 const ELSEWHERE = 'kvorum: this request has reached another member or process than the one before';
 
-/** Node's `fetch` repeats no request, and alternates between connections, and so between members. */
-const isNode = () => Object(globalThis).process?.versions?.undici && !globalThis.document;
+/**
+ * Whether this runtime's `fetch` may send a POST twice. Browsers do, and so do Deno
+ * (https://github.com/denoland/deno/pull/32566) and Bun (https://github.com/oven-sh/bun/issues/28706).
+ * Node and workerd (https://github.com/capnproto/capnproto/pull/2785) fail instead. Node 20 has no
+ * `navigator`.
+ */
+const runtimeRepeats = () =>
+  globalThis.navigator && !/^(Node|Cloudflare)/.test(navigator.userAgent);
 
 /** @param {any} branch */
 const writes = (branch) =>
@@ -46,35 +52,34 @@ export class Swaps {
   #process;
   #knownAt = 0;
   /**
-   * The ID of the member that has answered last.
+   * The header of the last answer.
    *
-   * @type {string | undefined}
+   * @type {{ member_id?: string, revision?: string } | undefined}
    */
-  #memberId;
+  #header;
 
   /** @param {any} answer that of any call */
   hear(answer) {
-    this.#memberId = answer.header?.member_id ?? this.#memberId;
+    this.#header = answer.header ?? this.#header;
   }
 
   /** @param {any} request @param {Post} post @param {unknown} ownFetch the caller's, if any */
   async send(request, post, ownFetch) {
     let process = Math.abs(Date.now() - this.#knownAt) < KNOWN_MS ? this.#process : undefined;
     if (!process) {
-      const before = this.#memberId;
+      const before = this.#header;
       const answer = await post({ ...request, kvorum_request: `${newId()},0` });
       if (!answer.kvorum_process) {
-        // etcd runs every swap, and only tells which member has.
-        const hasMoved = before && request.compare && before !== answer.header?.member_id;
-        return hasMoved && (ownFetch || !isNode()) ? withEffect(request, answer) : answer;
+        if (runtimeRepeats() && mayBeCopy(request, answer, before)) throw unknownOutcome(ELSEWHERE);
+        return answer;
       }
       [process, this.#process, this.#knownAt] = [answer, answer, Date.now()];
     }
-    return this.#sendBound(request, post, /** @type {Process} */ (process));
+    return this.#sendBound(request, post, /** @type {Process} */ (process), ownFetch);
   }
 
-  /** @param {object} request @param {Post} post @param {Process} process */
-  async #sendBound(request, post, { kvorum_process: number, member }) {
+  /** @param {object} request @param {Post} post @param {Process} process @param {unknown} ownFetch */
+  async #sendBound(request, post, { kvorum_process: number, member }, ownFetch) {
     const bound = { ...request, kvorum_request: `${newId()},${number}` };
     let refusals = 0;
     try {
@@ -83,10 +88,11 @@ export class Swaps {
         if (!answer.kvorum_process) return answer;
         this.#process = undefined;
       }
-      return withEffect(request, await post(request));
+      // What was refused may have been the copy of a swap that was applied.
+      if (ownFetch || runtimeRepeats()) throw unknownOutcome(ELSEWHERE);
+      return await post(request);
     } catch (error) {
       this.#process = undefined;
-      // What was refused may have been the copy of a swap that was applied.
       throw refusals > 0 && hadNoEffect(error)
         ? unknownOutcome(`${ELSEWHERE} (${Object(error).message})`)
         : error;
@@ -94,8 +100,21 @@ export class Swaps {
   }
 }
 
-/** @param {any} request @param {any} answer that of a swap which may be a copy */
-function withEffect({ compare, success }, answer) {
-  if (compare ? writes(success) === Boolean(answer.succeeded) : answer.deleted) return answer;
-  throw unknownOutcome(ELSEWHERE);
+/**
+ * Whether etcd, which runs every swap, may have given this answer to the copy of one that took the
+ * other branch: another member has answered than before, something was written meanwhile, and that
+ * branch may write a key of the condition.
+ *
+ * @param {{ compare?: any[], success?: any[], failure?: any[] }} request
+ * @param {any} answer
+ * @param {any} before the header of the answer before the swap
+ */
+function mayBeCopy({ compare, success, failure }, { header, succeeded }, before) {
+  if (!before || before.member_id === header?.member_id || before.revision === header?.revision)
+    return false;
+  return (succeeded ? failure : success)?.some((operation) => {
+    const write = operation.request_put ?? operation.request_delete_range;
+    const isCompared = (/** @type {any} */ { key, range_end: end }) => end || key === write.key;
+    return !operation.request_range && (!write || write.range_end || compare?.some(isCompared));
+  });
 }
