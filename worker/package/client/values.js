@@ -18,17 +18,30 @@ import { exactText, lacksText, nameOf, strictText } from './text.js';
 const textOf = (data) => (ArrayBuffer.isView(data) ? strictText(data) : data);
 
 /**
- * Throws for a number that `JSON.stringify` would change, or an object whose contents it would drop.
+ * Throws for a number that `JSON.stringify` would change, or an object whose contents it would drop,
+ * at any depth. A replacer would take several times as long as the encoding.
  *
- * @param {string} field
- * @param {any} value after its `toJSON`
+ * @param {any} value
+ * @param {string | number} field
  */
-function refuseLosses(field, value) {
-  const isLostNumber = typeof value === 'number' && !Number.isFinite(value);
-  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isLostNumber && !isObject) return value;
-  const [tag, place] = [tagOf(value), field && ` in the field ${JSON.stringify(field)}`];
-  if (isLostNumber) throw new TypeError(`JSON cannot encode ${value}${place}: give null or a text`);
+function refuseLosses(value, field) {
+  if (typeof value === 'object' && typeof value?.toJSON === 'function') {
+    // The text of a date is slow to make.
+    if (value.toJSON === Date.prototype.toJSON) return;
+    value = value.toJSON(`${field}`);
+  }
+  if (Array.isArray(value)) value.forEach(refuseLosses);
+  else if (typeof value === 'object' && value) {
+    if (value.constructor !== Object || value.then) refuseLoss(value, field);
+    for (const key of Object.keys(value)) refuseLosses(value[key], key);
+  } else if (typeof value === 'number' && !Number.isFinite(value)) refuseLoss(value, field);
+}
+
+/** @param {any} value an object, or a number that is not finite @param {string | number} field */
+function refuseLoss(value, field) {
+  const [tag, place] = [tagOf(value), `${field}` && ` in the field ${JSON.stringify(`${field}`)}`];
+  if (typeof value === 'number')
+    throw new TypeError(`JSON cannot encode ${value}${place}: give null or a text`);
   if (isBlob(value)) throw new TypeError(`JSON has none of the contents${place}. ${BLOB_ADVICE}`);
   if (typeof value.then === 'function')
     throw new TypeError(`JSON cannot encode the promise${place}: await it`);
@@ -37,7 +50,6 @@ function refuseLosses(field, value) {
     throw new TypeError(
       `JSON cannot encode the ${tag}${place}: make it an array or a plain object`,
     );
-  return value;
 }
 
 /** @type {ValueType} */
@@ -45,8 +57,9 @@ export const json = {
   encode(value) {
     const text = JSON.stringify(value);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
-    // A replacer is many times slower, and what it refuses would be written as `{}` or `null`.
-    return /{}|null/.test(text) ? JSON.stringify(value, refuseLosses) : text;
+    // All that JSON loses is written as `{}` or `null`.
+    if (/{}|null/.test(text)) refuseLosses(value, '');
+    return text;
   },
   // Some editors begin a file of JSON with a byte order mark.
   decode: (data) => JSON.parse(textOf(data).replace(/^\uFEFF/, '')),
