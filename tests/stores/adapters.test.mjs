@@ -114,7 +114,10 @@ scene('each adapter spreads its keys over several stores', async (stage) => {
   assert.deepEqual(await counts('auth/'), shares);
   assert.deepEqual(await Promise.all(names.map(secondaryStorage(...spread).get)), names);
   assert.deepEqual(await Promise.all(names.map(auth.getAndDelete)), names);
-  assert.deepEqual(await counts('auth/'), [0, 0, 0]);
+  // Each store has recorded the number of stores.
+  assert.deepEqual(await counts('auth/'), [1, 1, 1]);
+  await assert.rejects(secondaryStorage(spread[0], { stores: 2 }).get('user1'), /spread over 3/);
+  assert.equal(await secondaryStorage(spread[0], { stores: 2, prefix: 'b/' }).get('user1'), null);
 
   const limiter = rateLimitStore(spread[0], { ...spread[1], prefix: 'rate/' });
   limiter.init({ windowMs: CENTURY_MS });

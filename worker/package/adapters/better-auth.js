@@ -12,6 +12,8 @@ import { Keys } from './keys.js';
  * sends.
  */
 const KEY_CHARACTERS = 200;
+/** With the option `stores`, each store has that number under this key. */
+const STORES_KEY = 'kvorum/stores';
 
 // Better Auth writes the keys below before it deletes a session, and keeps the session if that fails.
 /**
@@ -38,6 +40,28 @@ async function nameOf(key) {
 }
 
 /**
+ * Reads a value, unless its store was used with another number of stores. A session could then be in
+ * reach while the list by which it is revoked is not.
+ *
+ * @param {import('../index.js').Client} store
+ * @param {string} name
+ * @param {number} stores
+ */
+async function getSpread(store, name, stores) {
+  const { responses } = await store.txn({ then: [{ get: name }, { get: STORES_KEY }] });
+  const [value, recorded] = responses.map((answer) => Object(answer).kvs[0]?.value);
+  if (recorded !== undefined && recorded !== `${stores}`) {
+    throw new Error(
+      `secondaryStorage has stores: ${stores}, but its keys were spread over ${recorded}, so a session could escape its revocation. Restore that number, or change prefix, which signs everybody out`,
+    );
+  }
+  // A full store must still serve its sessions.
+  if (recorded === undefined && value !== undefined)
+    await store.put(STORES_KEY, `${stores}`).catch(() => {});
+  return value;
+}
+
+/**
  * @param {Clients} etcd
  * @param {{ prefix?: string, stores?: number }} [options]
  * @returns {SecondaryStorage}
@@ -45,7 +69,11 @@ async function nameOf(key) {
 export function secondaryStorage(etcd, options = {}) {
   const keys = new Keys('secondaryStorage', etcd, options, 'auth/');
   return {
-    get: async (key) => (await keys.of(key).get(await nameOf(key))).kvs[0]?.value ?? null,
+    async get(key) {
+      const [store, name] = [keys.of(key), await nameOf(key)];
+      if (options.stores) return (await getSpread(store, name, options.stores)) ?? null;
+      return (await store.get(name)).kvs[0]?.value ?? null;
+    },
     getAndDelete: async (key) => (await keys.of(key).take(await nameOf(key))) ?? null,
     async increment(key, ttl) {
       try {
