@@ -304,18 +304,19 @@ for (const [name, script] of Object.entries(SWITCHES)) {
         '',
         `
       import { connect } from 'kvorum';
+      import { UNREAD } from 'kvorum/${name}';
       // These clients get no answer, so whatever is shown comes from the first key.
       const [one, other] = [1, 2].map(() => connect(location.origin, { fetch: () => new Promise(() => {}) }));
       const clientOf = (name) => (name.endsWith('2') ? other : one);
       const initial = [{ key: 'k/a', value: 'first' }];
-      const note = (name, kvs) => name + ':' + kvs.map(({ value }) => value);
+      const note = (name, kvs) => name + ':' + (kvs === UNREAD ? 'unread' : kvs.map(({ value }) => value));
       ${script}
       show('a');`,
       );
       await tab.says('#app', /^a:first$/);
       for (const next of ['b', 'a2']) {
         await tab.page.evaluate((name) => globalThis.show(name), next);
-        await tab.says('#app', new RegExp(`^${next}:$`));
+        await tab.says('#app', new RegExp(`^${next}:unread$`));
       }
     },
   );

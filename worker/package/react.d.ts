@@ -29,3 +29,6 @@ export function useLive<B extends boolean = false, V = Returned<B>>(
   etcd: Client | null | undefined, key: Data,
   options?: LiveOptions<B, V>,
 ): readonly KeyValue<Returned<B>, V>[] | undefined;
+
+/** The empty list that stands for pairs which are not known, in place of `undefined` if there is an `initial`. */
+export const UNREAD: readonly never[];

@@ -10,6 +10,8 @@ import { NO_KEYS } from './client/live.js';
 import { checkOptions } from './client/options.js';
 import { json, number } from './client/values.js';
 
+export { NO_KEYS as UNREAD };
+
 /** @import { Client, Data, LiveOptions, ValueType } from './index.js' */
 
 /** @param {Data | undefined} data */

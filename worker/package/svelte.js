@@ -4,6 +4,8 @@ import { keyOf } from './client/keys.js';
 import { NO_KEYS } from './client/live.js';
 import { checkOptions } from './client/options.js';
 
+export { NO_KEYS as UNREAD };
+
 /** @import { Client, Data, LiveOptions } from './index.js' */
 
 /**

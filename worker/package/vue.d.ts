@@ -30,3 +30,6 @@ export function useLive<B extends boolean = false, V = Returned<B>>(
   etcd: MaybeRefOrGetter<Client | null | undefined>, key: MaybeRefOrGetter<Data>,
   options?: LiveOptions<B, V>,
 ): Readonly<ShallowRef<readonly KeyValue<Returned<B>, V>[] | undefined>>;
+
+/** The empty list that stands for pairs which are not known, in place of `undefined` if there is an `initial`. */
+export const UNREAD: readonly never[];

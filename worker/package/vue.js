@@ -6,6 +6,8 @@ import { shallowRef, toValue, watchPostEffect } from 'vue';
 import { NO_KEYS } from './client/live.js';
 import { checkOptions } from './client/options.js';
 
+export { NO_KEYS as UNREAD };
+
 /** @import { Client, Data, LiveOptions } from './index.js' */
 
 /** @typedef {Client | null | undefined} MaybeClient */
