@@ -66,7 +66,7 @@ export class Calls {
   /** The signal of the next change of user, unless these calls keep their user. */
   get userChanged() {
     if (this.users) return this.session.ended;
-    return this.#owner.until ? undefined : this.session.authorEnded;
+    return this.#owner.until ? undefined : this.session.guestUserEnded;
   }
 
   get locks() {
@@ -82,7 +82,7 @@ export class Calls {
   /** Returns calls that stay bound to the current user, even if the client's user changes. */
   pinned() {
     const { session } = this;
-    return new Calls({ session, until: session.authorEnded }, this.namespace, this.#state);
+    return new Calls({ session, until: session.guestUserEnded }, this.namespace, this.#state);
   }
 
   /** Like `pinned`, but the calls also work while the client closes, to renew and release locks. */

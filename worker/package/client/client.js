@@ -306,7 +306,7 @@ export class Client {
     checkName(name);
     const { locks, session } = this.#calls;
     const outlasting = new Client(this.#way, undefined, this.#time, undefined, this.#calls.outlasting());
-    return { etcd: this.#ofThisUser(), outlasting, locks, userChanged: session.ended ?? session.authorEnded, time: this.#time };
+    return { etcd: this.#ofThisUser(), outlasting, locks, userChanged: session.ended ?? session.guestUserEnded, time: this.#time };
   }
 
   // What changes nothing may be asked twice.

@@ -194,13 +194,13 @@ export class Session {
   }
 
   /** For a guest, the signal that is aborted when it has joined again as another user. */
-  get authorEnded() {
+  get guestUserEnded() {
     return this.#authorOver?.signal;
   }
 
   /** Returns a function that throws if a guest has joined again as another user since this call. */
   pinAuthor() {
-    const signal = this.authorEnded;
+    const signal = this.guestUserEnded;
     return () => signal?.throwIfAborted();
   }
 
