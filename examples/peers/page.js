@@ -127,7 +127,7 @@ function stop(error) {
   $('#status').textContent = 'Stopped. Reload the page.';
   $('#status').dataset.state = 'stopped';
   $('#add fieldset').disabled = true;
-  $('#rejoin').hidden = !['ClusterReplaced', 'MemberRemoved'].includes(error.kind);
+  $('#rejoin').hidden = !['ClusterReplaced', 'RemovedAfterRollback'].includes(error.kind);
   $('#errors').textContent = error.message;
 }
 

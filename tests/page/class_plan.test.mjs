@@ -222,6 +222,7 @@ scene(
     await until('the removal', () => ctl(hub, 'member', 'remove', id));
     await tab.says(WELCOME, /was removed/);
     await shoot(tab, 'guest-removed');
+    await until('the deletion', async () => !(await directories(tab)).includes(first));
     await tab.page.reload();
     await tab.says(WELCOME, /was removed/);
     await tab.page.goto(line.url);
@@ -232,7 +233,7 @@ scene(
     await press(tab, 'Join again');
     await (await enterName(tab, 'Ada')).says(WELCOME, IS_IN);
     await put(tab, 'back');
-    assert.ok((await directories(tab)).includes(first), 'the old directory is kept');
+    assert.ok(!(await directories(tab)).includes(first), 'the old directory is back');
 
     // Without a link, the page runs only the newest member.
     const newest = memberOf(tab);
@@ -317,6 +318,7 @@ scene(
     last.kill('SIGKILL');
     const tab = await open(browser, `/${query}${new URL(link).hash}`, PHONE);
     await tab.says(WELCOME, /was removed/);
+    await until('the deletion', async () => !(await directories(tab)).includes(name));
     await tab.page.reload();
     await tab.says(WELCOME, /was removed/);
     await tab.page.goto(link);
@@ -324,7 +326,7 @@ scene(
     assert.equal(await isListed(), false);
     await press(tab, 'Join again');
     await tab.says(WELCOME, IS_IN);
-    assert.deepEqual((await directories(tab)).sort(), [name, memberOf(tab)].sort());
+    assert.deepEqual(await directories(tab), [memberOf(tab)]);
   },
   { timeout: 600_000 },
 );

@@ -85,9 +85,18 @@ for (const [relay, begin] of Object.entries(RELAYS)) {
     };
     assert.deepEqual(await returns('behind', 'InvitationNeeded'), []);
     for (const name of ['ahead', 'warned'])
-      assert.deepEqual(await returns(name, 'MemberRemoved'), [name, 'newer-changes']);
-    if (cluster.refusesUnknown)
-      assert.deepEqual(await returns('unknown', 'JoinRefused'), ['unknown']);
+      assert.deepEqual(await returns(name, 'RemovedAfterRollback'), [name, 'newer-changes']);
+    if (!cluster.refusesUnknown) return;
+
+    // The Worker treats a guest whose removal it has forgotten like this one.
+    const unknown = join(stage.dir, 'unknown');
+    const folders = async () => (await readdir(unknown)).filter((it) => /^unknown/.test(it)).sort();
+    await visit('unknown');
+    assert.deepEqual(await folders(), ['unknown', 'unknown~2', 'unknown~kept']);
+    await visit('unknown');
+    await cluster.remove('unknown');
+    await returns('unknown', 'InvitationNeeded');
+    assert.deepEqual(await folders(), ['unknown', 'unknown~kept']);
   };
   const long = LETTING_IN.includes(relay);
   scene(`at ${relay}, a removed guest deletes its copy unless that is newer`, play, { long });

@@ -135,7 +135,7 @@ impl World {
         if let Err(reason) = boot.turn(now, arrived, &mut self.links, out) {
             self.crash(now, index, out);
             self.members[index].halt = Some(match api::ErrorKind::of(&reason) {
-                Some(api::ErrorKind::MemberRemoved) => View::Removed,
+                Some(kind) if kind.is_removal() => View::Removed,
                 _ => {
                     View::Stopped(format!("{} has stopped by itself: {reason}", member_name(index)))
                 }

@@ -61,7 +61,13 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
 const WRAPPER =
   /^(rpc error: code = \w+ desc = |kvorum: (this member (is refused|has halted): )?)?(member .*? refuses it: )?/;
 const DENIED = 'etcdserver: permission denied: ';
-export const NEWER_CHANGES = 'so this directory may have newer changes';
+
+/**
+ * The kinds that say that the cluster no longer has a member. Only the first lets its data go.
+ *
+ * @type {ErrorKind[]}
+ */
+export const REMOVALS = ['MemberRemoved', 'RemovedAfterRollback', 'RemovalUnverified'];
 
 /**
  * The kind of an error that has come over a connection, or of the reason of a halt.
@@ -109,13 +115,8 @@ export const isKind = (error, ...kinds) => kinds.includes(error?.kind);
 export const reasonOfDenial = (text) =>
   text.startsWith(DENIED) ? text.slice(DENIED.length) : undefined;
 
-/**
- * Whether a member was removed by a cluster that was forced or rolled back, and so may have the only
- * copy of some changes.
- *
- * @param {unknown} reason
- */
-export const mayHaveNewerChanges = (reason) => String(reason).includes(NEWER_CHANGES);
+/** @param {ErrorKind | undefined} kind */
+export const isRemovalKind = (kind) => isKind({ kind }, ...REMOVALS);
 
 /**
  * The revision at which a watch was canceled as too large, or undefined for any other reason.

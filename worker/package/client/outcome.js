@@ -1,6 +1,6 @@
 // Determines from an error whether its write certainly had no effect, or may have been applied.
 
-import { isKind } from './error-kinds.js';
+import { REMOVALS, isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 
 /**
@@ -28,7 +28,7 @@ export const hadNoEffect = (error) =>
       isKind(error, 'Offline', 'NotWritten', 'Overloaded') ||
       // A guest that has ended refuses new calls with `Aborted`. Calls that were already in flight
       // fail with another code.
-      (error.code === Code.Aborted && isKind(error, 'MemberRemoved', 'ClusterReplaced')) ||
+      (error.code === Code.Aborted && isKind(error, ...REMOVALS, 'ClusterReplaced')) ||
       (REFUSALS.includes(error.code) &&
         !isKind(error, 'AppliedWithoutAnswer', 'MessageTooLarge'))));
 

@@ -1,11 +1,12 @@
 // What a guest's directory records beside its member's files. Each fact is the name of an empty
 // file, so that no crash leaves half of one.
 //
-//   joined-NAME    the member's name, which is also that of its folder
+//   joined-NAME    the member's name; its folder is NAME, or NAME~2, NAME~3… if that one is kept
 //   copy-ADDRESS   the member has once had all data of the cluster at this address
 //   used-DIGITS    the member has had the invitation whose key ends with these digits
 //   deleting-copy  the member's folder may be incomplete, and has to go
 //   newer-changes  a cluster that was forced or rolled back has removed the member
+//   FOLDER~kept    the folder has the copy of an earlier member, of which nothing is to be lost
 //
 // A directory with a used invitation and no member's folder is that of a member that was removed.
 
@@ -25,6 +26,7 @@ const COPY = /^copy-(ws.+)$/;
 const USED = /^used-[0-9a-f]{6}$/;
 const NEWER = /^newer-changes$/;
 const DELETING = 'deleting-copy';
+const KEPT = '~kept';
 /** The longest name of a file. */
 const NAME_CHARS = 255;
 
@@ -36,14 +38,34 @@ const NAME_CHARS = 255;
 const usedName = (invitation) => `used-${invitation.slice(26, 32)}`;
 
 /**
- * The name that a directory with these files records, and whether that member has begun.
+ * The folder that a member has among these files, if it has begun.
+ *
+ * @param {string[]} names
+ * @param {string} member
+ */
+const folderOf = (names, member) =>
+  names.find(
+    (name) =>
+      (name === member || name.replace(/~\d+$/, '') === member) && !names.includes(name + KEPT),
+  );
+
+/** @param {string[]} names @param {string} member */
+function newFolder(names, member) {
+  for (let number = 1; ; number += 1) {
+    const folder = number === 1 ? member : `${member}~${number}`;
+    if (!names.includes(folder + KEPT)) return folder;
+  }
+}
+
+/**
+ * The name that a directory with these files records, and that member's folder if it has begun.
  *
  * @param {string[]} names
  */
 function recordedIn(names) {
   const recorded = names.flatMap((file) => JOINED.exec(file)?.[1] ?? []);
-  const begun = recorded.find((name) => names.includes(name));
-  return { name: begun ?? recorded.at(0), hasBegun: begun !== undefined };
+  const begun = recorded.find((name) => folderOf(names, name));
+  return { name: begun ?? recorded.at(0), folder: begun && folderOf(names, begun) };
 }
 
 /**
@@ -57,12 +79,12 @@ export async function chooseName(files, dir, wanted) {
   const fresh = wanted ?? `guest-${crypto.getRandomValues(new Uint32Array(1))[0].toString(16)}`;
   if (dir === undefined) return fresh;
   const names = await files.names(dir);
-  const { name, hasBegun } = recordedIn(names);
+  const { name, folder } = recordedIn(names);
   if (name === undefined) {
     if (names.length > 0) throw new Error(`${dir} holds a cluster of its own: choose another one`);
     await files.mark(dir, `joined-${fresh}`);
   }
-  if (name === undefined || !hasBegun) return fresh;
+  if (name === undefined || !folder) return fresh;
   if (wanted !== undefined && wanted !== name && wanted !== partsOfName(name).device)
     throw new Error(`${dir} is that of member ${name}, and not of ${wanted}`);
   return wanted ?? partsOfName(name).device;
@@ -88,16 +110,18 @@ export class GuestDirectory {
   }
 
   /**
-   * Returns the name of the member that has begun here. If there is none, records this one.
+   * Returns the name and the folder of the member that has begun here. If there is none, records
+   * this one.
    *
    * @param {string} name
    */
   async claim(name) {
-    const recorded = recordedIn(await this.#files.names(this.#dir));
-    if (recorded.name !== undefined && recorded.hasBegun) return recorded.name;
+    const names = await this.#files.names(this.#dir);
+    const { name: recorded, folder } = recordedIn(names);
+    if (recorded !== undefined && folder) return { name: recorded, folder };
     await this.#files.mark(this.#dir, `joined-${name}`);
     await this.#remove(JOINED, `joined-${name}`);
-    return name;
+    return { name, folder: newFolder(names, name) };
   }
 
   /**
@@ -152,8 +176,8 @@ export class GuestDirectory {
   }
 
   async isOfRemovedMember() {
-    const { hasBegun } = recordedIn(await this.#files.names(this.#dir));
-    return !hasBegun && (await this.#find(USED)).length > 0;
+    const { folder } = recordedIn(await this.#files.names(this.#dir));
+    return !folder && (await this.#find(USED)).length > 0;
   }
 
   /** Deletes the member's data, and keeps the record of its invitations. */
@@ -162,9 +186,20 @@ export class GuestDirectory {
     await this.#files.mark(this.#dir, DELETING).catch(() => {});
     await this.#remove(COPY);
     await this.#remove(NEWER);
-    const { name, hasBegun } = recordedIn(await this.#files.names(this.#dir));
-    if (name !== undefined && hasBegun) await this.#files.remove(this.#dir, name);
+    const { folder } = recordedIn(await this.#files.names(this.#dir));
+    if (folder) await this.#files.remove(this.#dir, folder);
     await this.#files.remove(this.#dir, DELETING);
+  }
+
+  /** Gives up the member's data like `deleteCopy`, but leaves its folder as it is. */
+  async setCopyAside() {
+    await this.#remove(COPY);
+    const { folder } = recordedIn(await this.#files.names(this.#dir));
+    if (!folder) return;
+    await this.#files.mark(this.#dir, folder + KEPT);
+    console.warn(
+      `kvorum: the cluster no longer has this member, and may lack some of its changes. Its copy is kept in ${this.#dir}/${folder}`,
+    );
   }
 
   /** Completes a deletion that a crash has cut off. */
@@ -182,6 +217,10 @@ export class GuestDirectory {
   /** Deletes all that the guest has made. */
   async clear() {
     await this.wipe();
+    for (const mark of await this.#find(/~kept$/)) {
+      await this.#files.remove(this.#dir, mark.slice(0, -KEPT.length));
+      await this.#files.remove(this.#dir, mark);
+    }
     await this.#remove(JOINED);
   }
 

@@ -1,14 +1,23 @@
 // The errors of a guest, and the groups of error kinds by which it decides whether to join again.
 
 import { OFFLINE } from '../client/copy.js';
-import { NEWER_CHANGES, isKind, kindOfText, mayHaveNewerChanges } from '../client/error-kinds.js';
+import { REMOVALS, isKind, kindOfText } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { errorOfEnded } from './starts.js';
 
 export const UNINVITED = 'kvorum: this member needs an invitation';
 export const REMOVED =
   'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
-export const REMOVED_WITH_COPY = `kvorum: the member has been permanently removed from the cluster. That cluster was forced from one member's data or rolled back, ${NEWER_CHANGES}. To join as a new member, delete the directory or choose another one`;
+export const REMOVED_WITH_COPY =
+  "kvorum: the member has been permanently removed from the cluster. That cluster was forced from one member's data or rolled back, so this directory may have newer changes. To join as a new member, delete the directory or choose another one";
+const REMOVED_UNVERIFIED =
+  'kvorum: the member has been permanently removed from the cluster. That cluster cannot show that it has all changes of the member, whose copy is therefore kept. To join as a new member, open it with a new invitation';
+/** @type {Record<string, string | undefined>} */
+const REMOVAL_TEXTS = {
+  MemberRemoved: REMOVED,
+  RemovedAfterRollback: REMOVED_WITH_COPY,
+  RemovalUnverified: REMOVED_UNVERIFIED,
+};
 export const TIMED_OUT = 'etcdserver: request timed out';
 export const closedError = () => new EtcdError(Code.Aborted, 'this client is closed');
 export const otherUserError = () =>
@@ -21,7 +30,7 @@ export const awayError = (why) =>
   new EtcdError(Code.Unavailable, `${OFFLINE}: it was removed, and ${why}`);
 
 /** @param {unknown} error */
-export const isRemoval = (error) => isKind(error, 'MemberRemoved');
+export const isRemoval = (error) => isKind(error, ...REMOVALS);
 /** @param {unknown} error */
 export const isUninvited = (error) => isKind(error, 'InvitationNeeded');
 /** @param {unknown} error */
@@ -33,13 +42,10 @@ export const isRefusal = (error) =>
  *
  * @param {string} reason
  */
-export function endError(reason) {
-  if (kindOfText(reason) !== 'MemberRemoved') return errorOfEnded(reason);
-  return errorOfEnded(mayHaveNewerChanges(reason) ? REMOVED_WITH_COPY : REMOVED);
-}
+export const endError = (reason) => errorOfEnded(REMOVAL_TEXTS[kindOfText(reason) ?? ''] ?? reason);
 
 /**
- * The error for a refusal. That is never a removal, because it may be a relay's.
+ * The error for a refusal. It never lets a copy go, because it may be a relay's.
  *
  * @param {string} reason
  */
@@ -48,5 +54,5 @@ export function refusalError(reason) {
   const advice = kind === 'ClusterReplaced' ? '. In a page, deleteDirectory lets it join anew' : '';
   const text = `kvorum: this member is refused: ${reason}${advice}`;
   const error = new EtcdError(Code.Aborted, text);
-  return isRemoval(error) ? new EtcdError(Code.Aborted, text, { kind: 'JoinRefused' }) : error;
+  return isRemoval(error) ? errorOfEnded(REMOVED_UNVERIFIED) : error;
 }

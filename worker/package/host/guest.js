@@ -1,5 +1,5 @@
 // The transport to a member that has joined by an invitation. It gets an invitation when one is
-// needed. It deletes the copy of a member that the cluster has removed, and replaces that member.
+// needed. It replaces a member that the cluster has removed, and deletes its copy if that is safe.
 //
 // A guest's state is its phase (guest-phase.js), with the status of its running member
 // (contact-state.js). Only `#enter` changes them, and it updates the gate and the streams of the
@@ -8,7 +8,7 @@
 
 import { abortable } from '../client/abortable.js';
 import { CONTACT, OFFLINE } from '../client/copy.js';
-import { isKind, mayHaveNewerChanges } from '../client/error-kinds.js';
+import { isKind } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { partsOfName } from '../client/member-names.js';
 import { withOutcome } from '../client/outcome.js';
@@ -282,13 +282,14 @@ export class Guest {
   }
 
   /**
-   * Deletes the data of a member that the cluster has removed. A fixed invitation link is recorded
-   * as used, so that the member cannot rejoin by it.
+   * Deletes the data of a member that the cluster has removed, keeps it, or sets it aside, as the
+   * kind of the removal says. A fixed invitation link is recorded as used, so that the member cannot
+   * rejoin by it.
    *
    * @param {any} removal
    */
-  async #deleteCopy(removal) {
-    if (mayHaveNewerChanges(removal.message)) {
+  async #disposeOfCopy(removal) {
+    if (isKind(removal, 'RemovedAfterRollback')) {
       await this.#recordNewerChanges(true);
       return;
     }
@@ -296,7 +297,8 @@ export class Guest {
       if (!this.#hasJoinFunction)
         await this.#directory?.presumeUsed((await this.#invitation()).invitation);
     } finally {
-      await this.#directory?.deleteCopy();
+      if (isKind(removal, 'MemberRemoved')) await this.#directory?.deleteCopy();
+      else await this.#directory?.setCopyAside();
     }
   }
 
@@ -312,7 +314,7 @@ export class Guest {
    * @template T
    * @param {T} error
    */
-  #judged(error) {
+  #withEarlierRemovals(error) {
     return isRemoval(error) && this.#hasNewerChanges ? errorOfEnded(REMOVED_WITH_COPY) : error;
   }
 
@@ -323,7 +325,7 @@ export class Guest {
    * @param {any} error
    */
   #mayRejoinAfter(error) {
-    const keepsCopy = this.#directory && mayHaveNewerChanges(error?.message);
+    const keepsCopy = this.#directory && isKind(error, 'RemovedAfterRollback');
     return (isRemoval(error) && !keepsCopy) || isUninvited(error);
   }
 
@@ -358,18 +360,19 @@ export class Guest {
       isInTouch(status) ||
       Boolean(copy && status.isLoaded && (isSame(copy, address) || status.state === 'offline'));
     const fresh = labelled(this.#name, address);
-    const name = (await this.#directory?.claim(fresh)) ?? fresh;
+    const { name, folder } = (await this.#directory?.claim(fresh)) ?? { name: fresh };
     this.#user = partsOfName(name).user ?? '';
-    const options = { relay, cluster, invitation, joins: true, givesUpPlace: dir === undefined };
+    const givesUpPlace = dir === undefined;
+    const options = { relay, cluster, invitation, folder, joins: true, givesUpPlace };
     try {
       await this.#start(name, options, (started) =>
         this.#serve(started, address, joining, mayOpen),
       );
     } catch (failure) {
-      const error = this.#judged(failure);
+      const error = this.#withEarlierRemovals(failure);
       const isNew = this.#status?.isAdmitted === false;
       this.#enter(this.#phase, undefined);
-      if (isRemoval(error)) await this.#deleteCopy(error);
+      if (isRemoval(error)) await this.#disposeOfCopy(error);
       else if (isNew && isRefusal(error)) await this.#directory?.wipe();
       throw error;
     }
@@ -390,7 +393,8 @@ export class Guest {
     let isInvited = Boolean(address.invitation);
     const fail = (/** @type {EtcdError} */ error) => {
       failure ??= error;
-      if (this.#cluster === cluster) this.#aftermath = this.#handleEnd(this.#judged(error));
+      if (this.#cluster === cluster)
+        this.#aftermath = this.#handleEnd(this.#withEarlierRemovals(error));
       wake();
     };
     /**
@@ -458,7 +462,7 @@ export class Guest {
         : { name: 'ended', error },
     );
     // If this fails, the next start of the member learns of the removal, and tries again.
-    if (isRemoval(error)) await this.#deleteCopy(error).catch(() => {});
+    if (isRemoval(error)) await this.#disposeOfCopy(error).catch(() => {});
     if (isRemoval(error) && this.#hasAskedToLeave) return this.#directory?.wipe().catch(() => {});
     const end =
       mayReturn && (await this.#canReturn().catch(() => false)) ? await this.#rejoin() : error;

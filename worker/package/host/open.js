@@ -136,7 +136,7 @@ async function start(platform, options, names, asGuest, ready) {
         invitationRefusal: options.listen ? NO_RELAY : undefined,
         ...asGuest,
       },
-      dir: dir === undefined ? undefined : `${dir}/${names[place]}`,
+      dir: dir === undefined ? undefined : `${dir}/${asGuest?.folder ?? names[place]}`,
       ports: ports[place],
     }), dir !== undefined && !platform.share);
     cluster = new (ordersPuts ? PipelinedCluster : Cluster)(platform, members);

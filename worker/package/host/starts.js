@@ -1,6 +1,6 @@
 // Starts the members of a directory so that a failure leaves none of their folders locked.
 
-import { kindOfText } from '../client/error-kinds.js';
+import { isRemovalKind, kindOfText } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 
 /**
@@ -39,7 +39,7 @@ export async function beginInDirectory(members, begin) {
  */
 export function startError(reason, kind = kindOfText(reason)) {
   if (!kind) return new Error(reason);
-  const code = kind === 'MemberRemoved' ? Code.Aborted : Code.FailedPrecondition;
+  const code = isRemovalKind(kind) ? Code.Aborted : Code.FailedPrecondition;
   return new EtcdError(code, reason, { kind });
 }
 

@@ -3,7 +3,7 @@
 //
 //   clients ──► Line ──► Interceptor ──► Host ──► MemoryFiles
 
-import { kindOfText } from '../client/error-kinds.js';
+import { isRemovalKind, kindOfText } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { Host } from '../host/host.js';
 import { endHost, startHost } from '../host/lifecycle.js';
@@ -158,7 +158,7 @@ export class Member {
     // Take the synced files first, because freeing the member closes its store in good order.
     this.#files = new MemoryFiles(this.#files.synced());
     endHost(boot.host);
-    this.#shared.rules.stop(this.#index, kindOfText(reason) === 'MemberRemoved', reason);
+    this.#shared.rules.stop(this.#index, isRemovalKind(kindOfText(reason)), reason);
     boot.interceptor.end();
     this.#shared.changed();
     this.#shared.answered();
@@ -226,7 +226,7 @@ export class Member {
       if (!rules.report(clock.now(), this.#index, report)) return;
       this.boot?.interceptor.flush();
       this.#shared.changed();
-    } else if (kindOfText(reason) === 'MemberRemoved') {
+    } else if (isRemovalKind(kindOfText(reason))) {
       this.crash(reason);
     } else if (reason) {
       // The clients would move to another member, and the test would not notice.

@@ -7,7 +7,7 @@ use api::frame::{CloseCode, Frame, Route};
 use api::kv::PutRequest;
 use api::report::Role;
 use api::session::{Call, ClientMessage, Request, ServerMessage};
-use node::MembershipConfig;
+use node::{MembershipConfig, StorageLimits};
 use relay::AccessPolicy;
 use storage::Crash;
 
@@ -49,9 +49,19 @@ enum Story {
     RemovedAfterLostBoot,
     /// Nothing happens, but the relay says that the guest was removed.
     Slandered,
+    /// The voters remove the guest, and cut their logs beyond its last entry.
+    RemovedLongAgo,
+    /// They do that after they have lost the end of a boot.
+    RemovedLongAgoAfterLostEntries,
 }
 
-const STORIES: [Story; 7] = [
+impl Story {
+    fn cuts_logs(self) -> bool {
+        matches!(self, Self::RemovedLongAgo | Self::RemovedLongAgoAfterLostEntries)
+    }
+}
+
+const STORIES: [Story; 9] = [
     Story::Removed,
     Story::RemovedBeforeRollback,
     Story::Forced,
@@ -59,13 +69,18 @@ const STORIES: [Story; 7] = [
     Story::RemovedAfterLostEntries,
     Story::RemovedAfterLostBoot,
     Story::Slandered,
+    Story::RemovedLongAgo,
+    Story::RemovedLongAgoAfterLostEntries,
 ];
 
 /// What a guest concludes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Conclusion {
     Nothing,
+    /// It stops, because its copy may have newer changes.
     KeepsCopy,
+    /// It cannot tell, so it keeps its copy and may join again.
+    SetsCopyAside,
     DeletesCopy,
 }
 
@@ -75,7 +90,11 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     let case = (seed % CASES) as usize;
     let (story, rest) = (STORIES[case % STORIES.len()], case / STORIES.len());
     let (relay, count) = (RELAYS[rest % RELAYS.len()], 1 + rest / RELAYS.len() * 2);
-    let mut cluster = Cluster::new(Settings { seed, links: Links::Hub, ..Settings::default() });
+    let mut settings = Settings { seed, links: Links::Hub, ..Settings::default() };
+    if story.cuts_logs() {
+        settings.limits = StorageLimits { flush_entries: 10, keep_entries: 1, ..settings.limits };
+    }
+    let mut cluster = Cluster::new(settings);
     cluster.trace.show(show.iter().copied());
     let voters = (1..=count).map(|number| number.to_string()).collect();
     let mut run = Run { cluster, random: Random::new(seed), voters, relay, last_id: 0 };
@@ -110,10 +129,15 @@ impl Run {
         let revision = self.cluster.report(GUEST).map(|report| report.revision);
         self.cluster.crash(GUEST, Crash::Lose);
         match story {
-            Story::Removed | Story::RemovedBeforeRollback | Story::Slandered => {}
+            Story::Removed
+            | Story::RemovedBeforeRollback
+            | Story::Slandered
+            | Story::RemovedLongAgo => {}
             Story::Forced => self.force()?,
             Story::Forgotten => self.restart(&before_admission)?,
-            Story::RemovedAfterLostEntries | Story::RemovedAfterLostBoot => {
+            Story::RemovedAfterLostEntries
+            | Story::RemovedAfterLostBoot
+            | Story::RemovedLongAgoAfterLostEntries => {
                 self.restart(&after_admission)?;
             }
         }
@@ -122,7 +146,7 @@ impl Run {
         self.write(writes)?;
         if !matches!(story, Story::Forced | Story::Forgotten | Story::Slandered) {
             self.call(&MemberRemoveRequest { id }.into())?;
-            self.write(1)?;
+            self.write(if story.cuts_logs() { 60 } else { 1 })?;
         }
         if story == Story::RemovedBeforeRollback {
             let after_removal = self.images();
@@ -207,10 +231,14 @@ impl Run {
     /// `revision` is the guest's when it went away.
     fn check(&self, story: Story, revision: Option<i64>) -> Result<(), String> {
         let expected = match story {
-            Story::Removed | Story::RemovedBeforeRollback => Conclusion::DeletesCopy,
+            Story::Removed | Story::RemovedBeforeRollback | Story::RemovedLongAgo => {
+                Conclusion::DeletesCopy
+            }
+            Story::RemovedLongAgoAfterLostEntries | Story::Slandered => Conclusion::SetsCopyAside,
+            Story::Forgotten if self.relay == Some(GATE) => Conclusion::SetsCopyAside,
             // At a hub the original cluster may still run, so a fork tells nobody there.
             Story::Forced if self.relay.is_none() => Conclusion::Nothing,
-            Story::Forgotten | Story::Slandered => Conclusion::Nothing,
+            Story::Forgotten => Conclusion::Nothing,
             _ => Conclusion::KeepsCopy,
         };
         let report = self.cluster.report(GUEST).ok_or("the guest has not started")?;
@@ -219,7 +247,9 @@ impl Run {
             found if found == expected => {}
             Conclusion::DeletesCopy => return Err("a guest deletes a copy that it needs".into()),
             Conclusion::Nothing => return Err(format!("a removed guest is not told, as {role:?}")),
-            Conclusion::KeepsCopy => return Err(format!("a guest keeps its copy, as {role:?}")),
+            Conclusion::KeepsCopy | Conclusion::SetsCopyAside => {
+                return Err(format!("a guest keeps its copy, as {role:?}"));
+            }
         }
         if story == Story::Slandered {
             return Ok(());
@@ -228,13 +258,13 @@ impl Run {
             return Err("a removed guest has got data".into());
         }
         match self.relay {
-            Some(AccessPolicy::Consoles | GATE) => self.check_frames(expected),
+            Some(AccessPolicy::Consoles | GATE) => self.check_frames(story != Story::Forgotten),
             _ => Ok(()),
         }
     }
 
     /// Checks that a relay which turns the guest away has given it no more than one notice.
-    fn check_frames(&self, conclusion: Conclusion) -> Result<(), String> {
+    fn check_frames(&self, is_told: bool) -> Result<(), String> {
         let sent = self.cluster.hub.wiretap.iter().flat_map(|wiretap| &wiretap.sent);
         let (mut senders, mut notices) = (0, 0);
         for (machine, bytes) in sent {
@@ -251,7 +281,7 @@ impl Run {
                 _ => {}
             }
         }
-        let allowed = u32::from(conclusion != Conclusion::Nothing);
+        let allowed = u32::from(is_told);
         match (senders, notices) == (allowed, allowed) {
             true => Ok(()),
             false => Err(format!("a guest hears {notices} frames from {senders} members")),
@@ -297,15 +327,11 @@ impl Run {
 
 /// Decides by the reason with which a member has stopped, as the hosts do.
 fn conclusion(role: &Role) -> Conclusion {
-    match role {
-        Role::Halted(why) | Role::Refused(why)
-            if ErrorKind::of(why) == Some(ErrorKind::MemberRemoved) =>
-        {
-            match why.ends_with("so this directory may have newer changes") {
-                true => Conclusion::KeepsCopy,
-                false => Conclusion::DeletesCopy,
-            }
-        }
+    let (Role::Halted(why) | Role::Refused(why)) = role else { return Conclusion::Nothing };
+    match ErrorKind::of(why) {
+        Some(ErrorKind::MemberRemoved) => Conclusion::DeletesCopy,
+        Some(ErrorKind::RemovedAfterRollback) => Conclusion::KeepsCopy,
+        Some(ErrorKind::RemovalUnverified) => Conclusion::SetsCopyAside,
         _ => Conclusion::Nothing,
     }
 }

@@ -307,7 +307,7 @@ impl Host {
                 Output::Formed(cluster) => tracing::info!("this is cluster {cluster}"),
                 Output::Left => return Ok(true),
                 Output::Halt(reason)
-                    if api::ErrorKind::of(&reason) == Some(api::ErrorKind::MemberRemoved) =>
+                    if api::ErrorKind::of(&reason).is_some_and(api::ErrorKind::is_removal) =>
                 {
                     return Err(anyhow::Error::msg(Removed(reason)));
                 }

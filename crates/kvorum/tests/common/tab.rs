@@ -207,7 +207,7 @@ impl Tab {
                         self.node.handle(self.now(), Input::Hashed(hashing));
                     }
                     Output::Halt(reason)
-                        if api::ErrorKind::of(&reason) == Some(api::ErrorKind::MemberRemoved) => {}
+                        if api::ErrorKind::of(&reason).is_some_and(api::ErrorKind::is_removal) => {}
                     Output::Halt(reason) => panic!("the member halted: {reason}"),
                     Output::Reply { .. }
                     | Output::Report(_)

@@ -67,6 +67,14 @@ kinds! {
     /// A replica differs from the cluster that it follows. `kvorum ctl endpoint status` says what
     /// to do.
     ReplicaDiffers => "this replica differs from";
+    /// A cluster that was forced or rolled back has removed this member, whose directory may have
+    /// newer changes. Save what you need, and delete the directory.
+    RemovedAfterRollback => "the member has been permanently removed*may have newer changes";
+    /// The cluster no longer has this guest, and cannot show that it has all of the guest's
+    /// changes. The guest keeps its old copy. Open it with a new invitation.
+    RemovalUnverified =>
+        "the member has been permanently removed*cannot show",
+        "the cluster does not know this member";
     /// The cluster has removed this member. Open it with a new invitation.
     MemberRemoved => "the member has been permanently removed";
     /// The invitation was revoked, is used up or has expired. Ask for a new one.
@@ -87,6 +95,13 @@ impl ErrorKind {
         let refusal = text.strip_prefix("member ").and_then(|it| it.split_once(" refuses it: "));
         let text = refusal.map_or(text, |(_, reason)| reason);
         TEXTS.iter().find(|(_, pattern)| begins_like(text, pattern)).map(|(kind, _)| *kind)
+    }
+
+    /// Whether the cluster no longer has the member. Only after [`Self::MemberRemoved`] may a host
+    /// delete the member's data.
+    #[must_use]
+    pub fn is_removal(self) -> bool {
+        matches!(self, Self::MemberRemoved | Self::RemovedAfterRollback | Self::RemovalUnverified)
     }
 }
 

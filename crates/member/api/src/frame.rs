@@ -15,7 +15,7 @@
 //!         ──Proof─────►                                      the member has its key
 //!         ──Roster────►                                      who may serve consoles
 //!         ◄─Inquiry────
-//!         ──Verdict───►                                      tells a removed member
+//!         ──InquiryAnswer─►                                  tells a removed member
 //!         ──Peer──────────────────────────► member           routed by `Route`, body not read
 //!         ──Report────►       ───Report───► console
 //!         ◄─Client─────       ◄──Client──── console          routed by session, body not read
@@ -35,7 +35,7 @@ use crate::borrowed::{Field, Value, borrowed_one_of, message_fields, pair_field}
 use crate::identity::{Boot, ClusterId, Incarnation, RaftId};
 use crate::limits;
 use crate::member_keys::{PublicKey, Roster};
-pub use crate::peer::{Answer, Fingerprint, Hello, Past, PeerBody};
+pub use crate::peer::{Answer, BootsAndTerms, Fingerprint, Hello, PeerBody};
 use crate::report::MemberReport;
 use crate::through::message_through;
 
@@ -155,7 +155,7 @@ borrowed_one_of! {
                 key: PublicKey = 3,
             } = 18,
             /// The answer to `Inquiry`.
-            Verdict {
+            InquiryAnswer {
                 /// The number in the inquiry.
                 conn: u64 = 1,
                 /// The frame that tells the member of its removal, and that only the owner of its

@@ -97,7 +97,7 @@ borrowed_one_of! {
                 /// The raft id that the receiver has given.
                 member: Option<u64> = 7,
                 /// With `removed`: the sender's past.
-                past: Option<Past> = 8,
+                past: Option<BootsAndTerms> = 8,
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
             Forward {
@@ -298,7 +298,7 @@ borrowed_one_of! {
 }
 
 message_fields!(FRAME_CONTROL_BYTES: Formation, Hello, Proposal, Vote, HistoryOrigin, Fingerprint);
-message_fields!(FRAME_CONTROL_BYTES: Roster, Past);
+message_fields!(FRAME_CONTROL_BYTES: Roster, BootsAndTerms);
 message_fields!(FRAME_HEADER_BYTES: PublicKey);
 // An error has no lists, and its text may quote a request.
 message_fields!(FRAME_BYTES: Error);
@@ -306,7 +306,7 @@ message_fields!(FRAME_BYTES: Error);
 /// The boots and terms that a member has gone through. A removed member compares them with those
 /// that it has seen, to learn whether the cluster was rolled back.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Past {
+pub struct BootsAndTerms {
     /// The nonces of the sender's latest boots. The last is that of its current one.
     #[prost(fixed64, repeated, tag = "1")]
     pub nonces: Vec<u64>,

@@ -69,7 +69,7 @@ pub(crate) fn rejection(theirs: Option<ClusterId>, ours: Option<ClusterId>) -> R
     let reason = match ours == Some(theirs) {
         true => {
             "the cluster does not know this member: it was rolled back to an older state, or has \
-             forgotten its removal. To join as a new member, delete this member's directory"
+             forgotten its removal. Join as a new member"
         }
         false => "another cluster has this address now; to join it, delete this member's directory",
     };

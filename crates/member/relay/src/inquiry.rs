@@ -4,11 +4,11 @@
 //! ```text
 //!  turned away              relay                       the host's member
 //!  ├──Register{key}────────►├──Inquiry─────────────────►│
-//!  │◄─Present, the notice───┤◄─Verdict──────────────────┤  only if it was removed
+//!  │◄─Present, the notice───┤◄─InquiryAnswer────────────┤  only if it was removed
 //!  │◄─Refused───────────────┤
 //! ```
 //!
-//! The connection never enters the room. Nothing that it sends is passed on, it gets one verdict,
+//! The connection never enters the room. Nothing that it sends is passed on, it gets one answer,
 //! and it ends with that, or at the host's next check.
 
 use api::Bytes;
@@ -19,7 +19,7 @@ use crate::io::AccessPolicy;
 use crate::outputs::{Outputs, Refusal};
 use crate::room::Room;
 
-/// The state of a connection that waits for a verdict.
+/// The state of a connection that waits for an answer.
 pub(crate) struct Inquiry {
     /// The connection of the member that was asked.
     pub(crate) asked: u64,
@@ -45,7 +45,7 @@ impl Inquiry {
         Ok(Self { asked, sender: sender.identity.clone(), refusal })
     }
 
-    /// Passes on the notice of a verdict, if it has one. Returns why the connection ends.
+    /// Passes on the notice of an answer, if it has one. Returns why the connection ends.
     pub(crate) fn end(self, conn: u64, notice: &[u8], out: &mut Outputs) -> Refusal {
         if notice.is_empty() {
             return self.refusal;
@@ -56,7 +56,7 @@ impl Inquiry {
     }
 }
 
-/// The refusal for a connection that has got no verdict.
+/// The refusal for a connection that has got no answer.
 pub(crate) fn unanswered() -> Refusal {
     Refusal::new(CloseCode::Full, "no member of the cluster answers; try again")
 }

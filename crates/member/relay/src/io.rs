@@ -106,7 +106,7 @@ pub enum Input {
     /// enough for a member to answer its peers. A member that was sent a frame before the previous
     /// check, and has sent none since, is frozen or asleep although its connection is open. The
     /// relay returns a [`Close`](Output::Close) for it, and for each connection that it has turned
-    /// away, and that still waits for a member's verdict.
+    /// away, and that still waits for a member's answer.
     CheckLiveness,
     /// End the sessions of members that are cut off from a leader that other members have, so that
     /// their consoles open new ones there. The host passes this periodically, at an interval long

@@ -158,7 +158,7 @@ impl Relay {
         }
     }
 
-    /// Keeps a member out of its room. One of the room's own cluster first gets a verdict.
+    /// Keeps a member out of its room. One of the room's own cluster first gets an answer.
     fn turn_away(
         &mut self,
         conn: u64,
@@ -178,7 +178,7 @@ impl Relay {
         Ok(())
     }
 
-    /// Ends a connection that was turned away, if the verdict is from the member that was asked.
+    /// Ends a connection that was turned away, if the answer is from the member that was asked.
     fn end_inquiry(&mut self, from: u64, conn: u64, notice: &[u8]) {
         if matches!(self.conns.get(&conn), Some(ConnState::TurnedAway(it)) if it.asked == from)
             && let Some(ConnState::TurnedAway(inquiry)) = self.conns.remove(&conn)
@@ -222,7 +222,7 @@ impl Relay {
                 Err(Refusal::malformed("the first frame must be Register"))
             }
             (Ok(_), ConnState::TurnedAway(_)) => Ok(()),
-            (Ok(Frame::Verdict { conn: about, notice }), ConnState::Registered(_)) => {
+            (Ok(Frame::InquiryAnswer { conn: about, notice }), ConnState::Registered(_)) => {
                 self.end_inquiry(conn, about, notice);
                 Ok(())
             }

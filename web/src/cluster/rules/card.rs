@@ -226,7 +226,7 @@ pub fn without_vote(card: Card, is_guest: bool) -> Card {
 /// The state of this page's guest, without the notes that are meant for operators.
 fn own_guest_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match (&lifecycle.phase, report.map(|report| &report.role)) {
-        (Phase::Halted(why), _) if ErrorKind::of(why) == Some(ErrorKind::MemberRemoved) => {
+        (Phase::Halted(why), _) if ErrorKind::of(why).is_some_and(ErrorKind::is_removal) => {
             state_text(State::Stopped, "removed", None)
         }
         (Phase::Running, Some(Role::Waiting { .. })) => state_text(State::Waiting, "joining", None),

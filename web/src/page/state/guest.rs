@@ -1,12 +1,16 @@
 //! Carries out the [state](crate::page::rules::guest) of a guest's member, and remembers in local
 //! storage which member this browser has used last.
 
+use api::ErrorKind;
 use leptos::prelude::*;
+use wasm_bindgen_futures::spawn_local;
 
-use crate::browser::{storage, visit};
+use crate::browser::{storage, time, visit};
 use crate::keys::rules::link;
 use crate::page::rules::address::with_parameter;
 use crate::page::rules::guest::{self, GuestState, Inputs};
+use crate::page::rules::lifecycle::Phase;
+use crate::page::state::rebind::{REMOVE_ATTEMPTS, REMOVE_RETRY_INTERVAL_MS};
 use crate::page::{Link, Page};
 use crate::reactive::{effect, memo};
 
@@ -37,6 +41,42 @@ impl Page {
 
     pub(crate) fn was_removed(self, member: &str) -> bool {
         storage::get_local(&removal_item(&self.address().cluster)).as_deref() == Some(member)
+    }
+
+    /// Records the removal of this page's guest, if that is why a member has halted. Deletes the
+    /// guest's directory, unless this removal or an earlier one says to keep it.
+    pub(crate) fn handle_halt_of_guest(self, member: &str, reason: &str) {
+        let Some(kind) = ErrorKind::of(reason).filter(|kind| kind.is_removal()) else { return };
+        if self.own_guest().as_deref() != Some(member) || self.was_removed(member) {
+            return;
+        }
+        let (cluster, member) = (self.address().cluster, member.to_owned());
+        storage::set_local(&removal_item(&cluster), &member);
+        if kind != ErrorKind::MemberRemoved {
+            return;
+        }
+        self.hosting.invitation_keys.update_value(|keys| drop(keys.remove(&member)));
+        spawn_local(async move {
+            for _ in 0..REMOVE_ATTEMPTS {
+                time::sleep(REMOVE_RETRY_INTERVAL_MS).await;
+                // A new member may have taken the name.
+                let is_halted = matches!(self.hosting.phase(&member), Some(Phase::Halted(_)));
+                if !is_halted || storage::remove_member(&cluster, &member).await.is_ok() {
+                    break;
+                }
+            }
+            self.list_directories().await;
+        });
+    }
+
+    /// Whether a member is a removed guest that has neither a directory nor a new invitation.
+    pub(crate) async fn is_deleted_guest(self, member: &str) -> bool {
+        let is_invited = self.hosting.invitation_keys.with_value(|keys| keys.contains_key(member));
+        if is_invited || !self.was_removed(member) {
+            return false;
+        }
+        self.list_directories().await;
+        !self.hosting.directories.with_untracked(|all| all.contains_key(member))
     }
 
     /// Follows the state of a guest's member, and takes the next actions that need no button.

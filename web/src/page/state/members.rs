@@ -106,7 +106,9 @@ impl Page {
     /// Acquires a member's lock, and starts the member if it may run here. With `request_handover`,
     /// the page that holds the lock is asked until it releases it.
     pub(crate) async fn acquire_member(self, name: String, request_handover: bool) {
-        if self.hosting.hosts.with_value(|hosts| hosts.contains_key(&name)) {
+        if self.is_deleted_guest(&name).await
+            || self.hosting.hosts.with_value(|hosts| hosts.contains_key(&name))
+        {
             return;
         }
         let ask = || {
@@ -181,7 +183,7 @@ impl Page {
         let Some(name) = self.address().member else { return };
         let is_busy =
             self.hosting.pending_locks.get_untracked() > 0 || self.hosting.phase(&name).is_some();
-        if is_busy || self.membership_of(&name) != Membership::Free {
+        if is_busy || self.was_removed(&name) || self.membership_of(&name) != Membership::Free {
             return;
         }
         self.hosting.pending_locks.update(|pending_locks| *pending_locks += 1);
@@ -356,7 +358,10 @@ impl Page {
                 self.hosting.reports.update(|reports| drop(reports.remove(name)));
                 self.apply_event(name, MemberEvent::Paused);
             }
-            FromWorker::Halted(reason) => self.apply_event(name, MemberEvent::Halted(reason)),
+            FromWorker::Halted(reason) => {
+                self.handle_halt_of_guest(name, &reason);
+                self.apply_event(name, MemberEvent::Halted(reason));
+            }
             FromWorker::Failed { reason, retry } => {
                 self.apply_event(name, MemberEvent::Failed { reason, retry });
             }

@@ -31,8 +31,8 @@ pub(crate) type Resolver = Function;
 
 /// The number of attempts to remove the directories, and their interval. A terminated Worker
 /// releases its files a moment later.
-const REMOVE_ATTEMPTS: u32 = 30;
-const REMOVE_RETRY_INTERVAL_MS: u32 = 100;
+pub(crate) const REMOVE_ATTEMPTS: u32 = 30;
+pub(crate) const REMOVE_RETRY_INTERVAL_MS: u32 = 100;
 
 impl Page {
     /// Gives the name to another cluster. The error is for the user.

@@ -4,7 +4,7 @@
 
 /// <reference path="../platform.d.ts" />
 
-import { kindOfText } from '../../client/error-kinds.js';
+import { isRemovalKind, kindOfText } from '../../client/error-kinds.js';
 import { Code } from '../../client/error.js';
 import { errorResponse } from '../../http/json.js';
 
@@ -12,7 +12,7 @@ import { errorResponse } from '../../http/json.js';
 const REMOVED_HEADER = 'Kvorum-Removed';
 
 /** @param {string} reason that of a member that has halted */
-export const isRemoval = (reason) => kindOfText(reason) === 'MemberRemoved';
+export const isRemoval = (reason) => isRemovalKind(kindOfText(reason));
 
 /** @param {string} name */
 export const removalAdvice = (name) =>

@@ -109,7 +109,7 @@ fn frames_keep_their_encoding() {
         ("Rebound", Frame::Rebound { reason: reason.clone() }),
         ("Refused", Frame::Refused { code: CloseCode::Foreign, reason }),
         ("Inquiry", Frame::Inquiry { conn: 1, member: <_>::default(), key: PublicKey([1; 32]) }),
-        ("Verdict", Frame::Verdict { conn: 1, notice: body }),
+        ("InquiryAnswer", Frame::InquiryAnswer { conn: 1, notice: body }),
     ];
     // The first byte is the version of the frame format.
     check("frames", samples.map(|(name, frame)| (name, frame.encode())), 1);
@@ -163,8 +163,12 @@ fn messages_between_members_keep_their_encoding() {
         let (removed, member) = (true, None);
         PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member, past }
     };
-    let past =
-        api::frame::Past { nonces: vec![1], terms: vec![2], term_starts: vec![3], applied: 4 };
+    let past = api::frame::BootsAndTerms {
+        nonces: vec![1],
+        terms: vec![2],
+        term_starts: vec![3],
+        applied: 4,
+    };
     let admitted = |formation, origin, roster, receipt| PeerBody::Admitted {
         member: 1,
         formation,

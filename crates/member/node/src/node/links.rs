@@ -183,7 +183,7 @@ impl Node {
             | Frame::Piece { .. }
             | Frame::Rebind { .. }
             | Frame::Rebound { .. }
-            | Frame::Verdict { .. }
+            | Frame::InquiryAnswer { .. }
             | Frame::Unknown => {}
         }
     }

@@ -1,5 +1,6 @@
 //! How a member that was away learns of its removal. A guest then deletes its copy, so only a
-//! member's word counts, and not that of a cluster which may have lost changes.
+//! member's word counts, and only if it shows that its cluster has lost no changes. The kind of the
+//! reason with which the node halts tells its host what may become of the copy.
 //!
 //! ```text
 //!  at a relay that lets it in:    its hello ─────────────────► a member ─► the notice
@@ -7,21 +8,26 @@
 //! ```
 
 use api::ErrorKind;
-use api::frame::{Frame, MemberIdentity, Past};
+use api::frame::{BootsAndTerms, Frame, MemberIdentity};
 use api::identity::{Boot, HistoryOrigin};
 use api::member_keys::PublicKey;
 
 use super::Node;
 use crate::config::LinkId;
-use crate::peers::past::{lacks_boot, lacks_entries};
+use crate::peers::past::{can_compare_boot, can_compare_entries, lacks_boot, lacks_entries};
 use crate::running::Running;
 
-/// A guest of the npm package keeps its copy when it reads this: see `client/error-kinds.js`.
-const NEWER_CHANGES: &str = "so this directory may have newer changes";
-
 /// What stands for the reason of a relay that claims a removal.
-const UNCONFIRMED: &str = "its relay says that it was removed, but no member has confirmed that; \
-                           to join as a new member, delete this member's directory";
+const UNCONFIRMED: &str = "the cluster does not know this member, as its relay says, but no member \
+                           has confirmed its removal; join as a new member";
+
+/// What the notice of a removal shows about the past of the cluster.
+enum Rollback {
+    Happened,
+    /// The sender has forgotten the boot or the entry that this member has seen last.
+    Unknown,
+    RuledOut,
+}
 
 impl Node {
     /// Answers a relay that turns a member away.
@@ -38,43 +44,64 @@ impl Node {
         let may_tell = handshaker.was_removed(member) && handshaker.may_notify_removed(link);
         let notice = may_tell.then(|| handshaker.removal_notice(link, member, Some(key)));
         let notice = &notice.flatten().unwrap_or_default();
-        self.local.outbox.send_identity(link, Frame::Verdict { conn, notice }.encode());
+        self.local.outbox.send_identity(link, Frame::InquiryAnswer { conn, notice }.encode());
     }
 
     /// Halts, because a member that has proven its key says that this one was removed.
     pub(super) fn handle_removal(
         &mut self,
         sender: (&str, LinkId, Option<Boot>),
-        (origin, past): (HistoryOrigin, &Past),
+        (origin, past): (HistoryOrigin, &BootsAndTerms),
         reason: String,
     ) {
         if self.stage.running().is_some_and(Running::confirm_removal) {
             return;
         }
-        let how = if origin.forks > self.local.identity.origin().forks {
-            "forced from one member's data"
-        } else if self.is_rolled_back(sender, past) {
-            "rolled back to an older state"
-        } else {
-            return self.local.halt(reason);
+        let newer = |how: &str| {
+            format!("{reason}. That cluster was {how}, so this directory may have newer changes")
         };
-        self.local.halt(format!("{reason}. That cluster was {how}, {NEWER_CHANGES}"));
+        let membership = &self.local.config.membership;
+        let is_guest = membership.joins && !membership.is_permanent;
+        let reason = match self.rollback(sender, past) {
+            _ if origin.forks > self.local.identity.origin().forks => {
+                newer("forced from one member's data")
+            }
+            Rollback::Happened => newer("rolled back to an older state"),
+            Rollback::Unknown if is_guest => {
+                format!("{reason}. That cluster cannot show that it has all of this copy's changes")
+            }
+            Rollback::Unknown | Rollback::RuledOut => reason,
+        };
+        self.local.halt(reason);
     }
 
     /// Whether the sender of a removal lacks something that this member has seen of the cluster.
-    fn is_rolled_back(&self, (name, link, by): (&str, LinkId, Option<Boot>), past: &Past) -> bool {
-        let Some((cluster, me)) = self.local.identity.formed() else { return false };
+    fn rollback(
+        &self,
+        (name, link, by): (&str, LinkId, Option<Boot>),
+        past: &BootsAndTerms,
+    ) -> Rollback {
+        let Some((cluster, me)) = self.local.identity.formed() else { return Rollback::RuledOut };
         let Some(sender) = self.local.peers.refuser(name, link, by, Some(cluster)) else {
-            return false;
+            return Rollback::Unknown;
         };
         let seen = self.local.identity.known_boot(name, sender.formed.map(|(_, id)| id)).boot;
         let raft = self.stage.raft().filter(|_| !self.state.members.is_removed(me));
-        lacks_boot(past, sender.boot, seen)
-            || raft.is_some_and(|raft| lacks_entries(past, raft, self.state.applied))
+        let has_lost_entries = |raft| lacks_entries(past, raft, self.state.applied);
+        let can_compare =
+            |raft| can_compare_boot(past, sender.boot, seen) && can_compare_entries(past, raft);
+        if lacks_boot(past, sender.boot, seen) || raft.is_some_and(has_lost_entries) {
+            return Rollback::Happened;
+        }
+        // A rollback needs a restart.
+        match sender.boot == seen || raft.is_none_or(can_compare) {
+            true => Rollback::RuledOut,
+            false => Rollback::Unknown,
+        }
     }
 }
 
-/// The reason with which a relay's refusal stops this member. Hosts never take it for a removal.
+/// The reason with which a relay's refusal stops this member. No host deletes a copy for it.
 pub(super) fn reason_of_relay(reason: String) -> String {
     match ErrorKind::of(&reason) {
         Some(ErrorKind::MemberRemoved) => UNCONFIRMED.into(),

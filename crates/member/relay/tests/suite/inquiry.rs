@@ -1,4 +1,4 @@
-//! Tests that a member which is turned away gets one verdict, and nothing else.
+//! Tests that a member which is turned away gets one answer, and nothing else.
 
 use api::frame::{ClientKind, CloseCode, Frame, MemberIdentity, Register, Route};
 use api::identity::{ClusterId, RaftId};
@@ -12,23 +12,23 @@ const REMOVED: u64 = 3;
 const CLUSTER: ClusterId = ClusterId(7);
 
 #[test]
-fn only_the_verdict_of_the_member_that_was_asked_is_passed_on() {
+fn only_the_answer_of_the_member_that_was_asked_is_passed_on() {
     let mut relay = with_inquiry();
     let route = Route::Names { from: "gone".into(), to: "own".into() };
     assert_eq!(frame(&mut relay, REMOVED, &Frame::Peer { route, body: b"hello" }), []);
-    let verdict = Frame::Verdict { conn: REMOVED, notice: b"notice" };
-    assert_eq!(frame(&mut relay, REMOVED, &verdict), []);
-    assert_eq!(frame(&mut relay, OTHER, &verdict), []);
-    let outputs = frame(&mut relay, OWN, &verdict);
+    let answer = Frame::InquiryAnswer { conn: REMOVED, notice: b"notice" };
+    assert_eq!(frame(&mut relay, REMOVED, &answer), []);
+    assert_eq!(frame(&mut relay, OTHER, &answer), []);
+    let outputs = frame(&mut relay, OWN, &answer);
     let notice = Output::Send { conn: REMOVED, frame: b"notice".to_vec().into() };
     assert_eq!(outputs[..2], [sent(REMOVED, &Frame::Present(identity("own", CLUSTER))), notice]);
     assert_eq!(only_refusal(&outputs[2..]), CloseCode::Uninvited);
-    assert_eq!(frame(&mut relay, OWN, &verdict), []);
+    assert_eq!(frame(&mut relay, OWN, &answer), []);
 }
 
 #[test]
 fn without_a_notice_a_member_hears_only_the_refusal() {
-    let empty = Frame::Verdict { conn: REMOVED, notice: b"" }.encode().into();
+    let empty = Frame::InquiryAnswer { conn: REMOVED, notice: b"" }.encode().into();
     for (end, code) in [
         (Input::Frame { conn: OWN, bytes: empty }, CloseCode::Uninvited),
         (Input::CheckLiveness, CloseCode::Full),

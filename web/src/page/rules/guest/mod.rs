@@ -9,7 +9,8 @@
 //! ```
 //!
 //! A member never leaves `OtherCluster`, `Removed` or `InvitationEnded`. The page then joins under
-//! a new name, and keeps the old member's directory.
+//! a new name. It keeps the old member's directory, unless a member has confirmed a removal, and
+//! shown that the cluster has lost nothing.
 
 #[cfg(test)]
 mod tests;
@@ -119,7 +120,7 @@ impl GuestState {
 
     fn after_refusal(why: &str) -> Self {
         match ErrorKind::of(why) {
-            Some(ErrorKind::MemberRemoved) => Self::Removed,
+            Some(kind) if kind.is_removal() => Self::Removed,
             Some(ErrorKind::ClusterReplaced) => Self::OtherCluster,
             Some(ErrorKind::InvitationExpired) => Self::InvitationEnded,
             _ => Self::Refused(why.into()),

@@ -25,7 +25,7 @@ pub(super) mod state;
 mod table;
 
 use api::cluster::Invitation;
-use api::frame::{Answer, Hello, MemberIdentity, Past, PeerBody, Route};
+use api::frame::{Answer, BootsAndTerms, Hello, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
 use api::member_keys::{PublicKey, Roster, Trust};
 use api::{limits, noise};
@@ -629,7 +629,7 @@ pub(crate) fn refusal(
     identity: &Identity,
     peer: &MemberIdentity,
     reason: String,
-    past: Option<Past>,
+    past: Option<BootsAndTerms>,
 ) -> PeerBody<'static> {
     let by = Some(identity.boot());
     let origin = Some(identity.origin());
