@@ -43,15 +43,16 @@ fn open<D: Directory>(directory: &D, number: u64) -> Result<D::File, MigrateErro
 }
 
 impl<D: Directory + Clone> NewLog<D> {
-    /// Finds the new log of an interrupted conversion: an empty file, followed by others with
-    /// content. No other log has this form.
+    /// Finds the new log of an interrupted conversion: an empty file between others with content.
+    /// No other log has this form. Empty files before all others are segments that were being
+    /// removed.
     pub(crate) fn find(directory: &D) -> Result<Option<Self>, MigrateError> {
-        let (mut gap, mut empty) = (None, None);
+        let (mut gap, mut empty, mut has_old_log) = (None, None, false);
         for number in numbers(directory)? {
             match open(directory, number)?.is_empty()? {
-                true => empty = Some(number),
-                false if empty.is_some() => gap = empty,
-                false => {}
+                true if has_old_log => empty = Some(number),
+                true => {}
+                false => (gap, has_old_log) = (empty, true),
             }
         }
         Ok(gap.map(|gap| Self { directory: directory.clone(), gap }))

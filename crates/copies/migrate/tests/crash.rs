@@ -118,6 +118,17 @@ fn a_conversion_survives_a_crash_at_any_point() {
 }
 
 #[test]
+fn an_emptied_segment_is_not_taken_for_the_gap_of_a_conversion() {
+    let mut files = old_files();
+    let expected = start(&MemDirectory::with_files(files.clone()));
+    let log = files.insert("log-00000001".into(), Vec::new()).expect("the old log");
+    files.insert("log-00000002".into(), log);
+    let directory = MemDirectory::with_files(files);
+    assert!(migrate(&directory, LOG, CACHE_BYTES, urls).expect("migrate"));
+    assert_eq!(start(&directory), expected);
+}
+
+#[test]
 fn a_full_disk_leaves_the_old_files() {
     let files = old_files();
     let memory = MemDirectory::with_files(files.clone());

@@ -31,7 +31,8 @@ pub trait Directory {
         self.open(name)
     }
 
-    /// Removes a file. The removal is not durable: after a crash the file may exist again.
+    /// Removes a file. The removal is not durable: after a crash the file may exist again. A host
+    /// may first empty the file, which must be durable before it empties the next one.
     ///
     /// # Errors
     /// Fails if the file cannot be removed.

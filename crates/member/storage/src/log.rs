@@ -641,11 +641,17 @@ fn find<D: Directory>(directory: &D) -> Result<LogFiles<D::File>, LogError> {
              nothing was changed"
         )));
     }
-    let (stale, numbers) = split_stale(numbered(directory, KIND).map_err(LogError::File)?);
+    let (mut stale, mut numbers) = split_stale(numbered(directory, KIND).map_err(LogError::File)?);
     let files = numbers.iter().map(|number| open_now(directory, *number));
-    let files = files.collect::<Result<Vec<_>, _>>().map_err(LogError::File)?;
+    let mut files = files.collect::<Result<Vec<_>, _>>().map_err(LogError::File)?;
     let lengths = files.iter().map(File::len).collect::<Result<Vec<_>, _>>();
-    let lengths = lengths.map_err(LogError::File)?;
+    let mut lengths = lengths.map_err(LogError::File)?;
+    // A host may empty a file before it removes it, so the oldest files count as removed if they
+    // are empty. Recovery refuses the log if it still needs one of them.
+    let emptied = lengths.iter().position(|length| *length > 0).unwrap_or(0);
+    stale.extend(numbers.drain(..emptied));
+    files.drain(..emptied);
+    lengths.drain(..emptied);
     let read =
         |segment: usize, at: u64, into: &mut [u8]| file::read_exact(&files[segment], at, into);
     let (recovered, tail) = wal::recover(&lengths, read).map_err(|error| match error {

@@ -2,6 +2,7 @@
 
 mod common;
 mod crash;
+mod emptied;
 mod flip;
 mod golden;
 mod long_keys;
