@@ -125,6 +125,28 @@ scene('a value that is put back does not end with the lease of the newer one', a
   assert.equal(await etcdctl.value('gone'), 'last');
 });
 
+scene(
+  'a value that is put back has its lease, or is saved only when asked again',
+  async (stage) => {
+    const { etcdctl, tab } = await serverWithPage(stage, fill);
+    const lease = (await etcdctl.run('lease', 'grant', '600')).split(' ')[1];
+    await etcdctl.run('put', 'secret', 'leased', '--lease', lease);
+    await etcdctl.run('put', 'gone', 'leased', '--lease', lease);
+    await tab.edit('gone');
+    await filter(tab, 'revision', '8');
+    await tab.says(PAST, /value at revision 8/);
+    await etcdctl.run('del', 'gone');
+    await putBack(tab);
+    await tab.says(OUTCOME, /saved at revision 10/);
+    await etcdctl.run('lease', 'revoke', lease);
+    assert.equal((await etcdctl.run('get', 'gone')).trim(), '');
+    await putBack(tab);
+    await tab.says(OUTCOME, /not done, because its lease has ended/);
+    await putBack(tab);
+    await tab.says(OUTCOME, /saved, without its old lease, at revision 12/);
+  },
+);
+
 scene('a late answer raises no question about a key that is not shown', async (stage) => {
   const { server, etcdctl, tab } = await serverWithPage(stage, fill);
   const file = join(stage.dir, 'old.db');

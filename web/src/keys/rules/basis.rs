@@ -25,8 +25,8 @@ pub struct Basis {
 pub enum Expiry {
     /// The key keeps its lease, if it has one.
     Keep,
-    /// The key keeps its lease only if that has this id. With 0, the key does not expire.
-    KeepOnly(i64),
+    /// The key gets the lease of an old version. With 0, the key does not expire.
+    Lease(i64),
     /// The key gets this lease back, which it had until it was deleted.
     Again(i64),
     /// The key gets a new lease of so many seconds.
@@ -38,8 +38,7 @@ impl Expiry {
     pub fn keeps(self, kv: &KeyValue) -> bool {
         match self {
             Self::Keep => true,
-            Self::KeepOnly(lease) => kv.lease == 0 || kv.lease == lease,
-            Self::Again(lease) => kv.lease == lease,
+            Self::Lease(lease) | Self::Again(lease) => kv.lease == lease,
             Self::After(_) => false,
         }
     }
@@ -179,7 +178,8 @@ mod tests {
     #[test]
     fn a_restored_version_keeps_only_its_own_lease() {
         let leased = KeyValue { lease: 7, ..kv("", 2, 1) };
-        assert_eq!([0, 6, 7].map(|id| Expiry::KeepOnly(id).keeps(&leased)), [false, false, true]);
+        assert_eq!([0, 6, 7].map(|id| Expiry::Lease(id).keeps(&leased)), [false, false, true]);
+        assert!(!Expiry::Lease(7).keeps(&kv("", 2, 1)), "the key would not expire");
     }
 
     #[test]

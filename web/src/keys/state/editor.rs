@@ -78,6 +78,8 @@ pub(crate) struct Editor {
     pub(crate) wanted: RwSignal<Option<Wanted>>,
     pub(crate) conflict: RwSignal<Option<Conflict>>,
     pub(crate) field_error: RwSignal<Option<DraftError>>,
+    /// The key and the ended lease of an old version whose put was refused.
+    pub(super) ended_lease: StoredValue<Option<(Bytes, i64)>>,
     /// The revision of the tree to which the open key has followed it.
     pub(super) followed: StoredValue<Option<i64>>,
     /// Incremented for each open, put or clear, so that earlier answers leave the fields alone.
@@ -105,6 +107,7 @@ impl Editor {
             wanted: RwSignal::default(),
             conflict: RwSignal::default(),
             field_error: RwSignal::default(),
+            ended_lease: StoredValue::default(),
             followed: StoredValue::default(),
             turn: StoredValue::default(),
             watch: StoredValue::default(),

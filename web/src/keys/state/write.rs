@@ -66,7 +66,7 @@ impl Editor {
             && !self.report.is_busy()
             && self.may_discard()
         {
-            let (draft, expiry) = (Draft::of(old), Expiry::KeepOnly(old.lease));
+            let (draft, expiry) = (Draft::of(old), self.expiry_of(old));
             self.set_draft(draft.clone());
             self.ttl.set(String::new());
             let (seen, value) = (basis.seen, old.value.clone());
@@ -76,15 +76,21 @@ impl Editor {
 
     /// Puts an old version, or a key of a backup, into a cluster that does not have the key.
     pub(crate) fn put_back(self, cluster: Connection, old: KeyValue) {
-        let (seen, expiry) = (basis::absent(old.key, 0), Expiry::KeepOnly(old.lease));
+        let (seen, expiry) = (basis::absent(old.key.clone(), 0), self.expiry_of(&old));
         self.send(Write { seen, value: old.value, expiry, source: Source::Past(cluster) });
+    }
+
+    /// An old version gets its lease back, unless the user was told that this lease has ended.
+    fn expiry_of(self, old: &KeyValue) -> Expiry {
+        let is_told = self.ended_lease.get_value() == Some((old.key.clone(), old.lease));
+        Expiry::Lease(if is_told { 0 } else { old.lease })
     }
 
     /// Gives the stored key the TTL in the field, or with `is_removed` none.
     pub(crate) fn change_expiry(self, is_removed: bool) {
         let ttl = if is_removed { Ok(None) } else { draft::ttl(&self.ttl.read_untracked()) };
         if let Some((ttl, Basis { seen, .. })) = self.checked(ttl).zip(self.basis.get_untracked()) {
-            let expiry = ttl.map_or(Expiry::KeepOnly(0), Expiry::After);
+            let expiry = ttl.map_or(Expiry::Lease(0), Expiry::After);
             self.send(Write { value: seen.value.clone(), seen, expiry, source: Source::Stored });
         }
     }
@@ -182,7 +188,8 @@ impl Put {
                 Err(error) => return Outcome::of_grant(description, &error),
             },
             Expiry::Again(lease) => Some(lease),
-            expiry => (!expiry.keeps(seen)).then_some(0),
+            Expiry::Lease(lease) => (!expiry.keeps(seen)).then_some(lease),
+            Expiry::Keep => None,
         };
         let known_revision = self.cluster.newest_header().revision;
         let outcome = match txn(self.cluster, basis::put(seen, value.clone(), lease)).await {
@@ -206,6 +213,11 @@ impl Put {
             Err(Error::LeaseNotFound) if matches!(expiry, Expiry::Again(_)) => {
                 let why = "not done, because its lease has ended. Give it a TTL";
                 Outcome::Failed(format!("{description}: {why}."))
+            }
+            Err(Error::LeaseNotFound) if matches!(expiry, Expiry::Lease(_)) => {
+                self.editor.ended_lease.set_value(lease.map(|id| (seen.key.clone(), id)));
+                let why = "its lease has ended. Repeat this to save a key that never expires";
+                Outcome::Failed(format!("{description}: not done, because {why}."))
             }
             Err(error) => Outcome::of_write(description, &error),
         };
@@ -232,8 +244,8 @@ impl Put {
     }
 
     fn saved(&self, latest: KeyValue, answered: &Answered) -> Outcome {
-        let has_lost_lease =
-            matches!(self.write.expiry, Expiry::KeepOnly(old) if old != latest.lease);
+        let ended = self.editor.ended_lease.write_value().take();
+        let has_lost_lease = latest.lease == 0 && ended.is_some_and(|(key, _)| key == latest.key);
         self.adopt(latest, answered.revision);
         let is_fields = matches!(self.write.source, Source::Fields(_));
         let verb = match is_fields && self.is_shown() && untrack(|| self.editor.is_edited()) {
