@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { until } from '../lib/until.mjs';
 import { enableUsers, kvorum, project } from './installed.mjs';
 
-const { open, openStore } = kvorum;
+const { open, openStore, restoreStore } = kvorum;
 /** Four of these are beyond the default history, and beyond `SMALL_QUOTA`. */
 const LARGE = 'x'.repeat(1_000_000);
 const SMALL_QUOTA = { quotaBytes: 2.1e6 };
@@ -43,6 +43,14 @@ const refused = (options) => (dir) =>
   using(open, dir, {}, () =>
     assert.rejects(openStore({ dir, ...options }), { kind: 'DirectoryInUse' }),
   );
+const restored = (options) => async (dir) => {
+  const read = async (etcd) => new Response(await etcd.backup()).blob();
+  await restoreStore({
+    dir,
+    backup: await using(openStore, `${dir}-source`, {}, read),
+    ...options,
+  });
+};
 const cutOffChange = (dir) => writeFileSync(join(dir, 'history-1'), '');
 
 /** What has opened a directory, and whether an `openStore` without options then keeps its history. */
@@ -58,6 +66,9 @@ const HISTORIES = {
   'an earlier release': [[store(), unrecord], false],
   'an earlier release, and then open()': [[cluster, unrecord, cluster], true],
   'an open that is refused': [[store({ history: 'all' }), refused({ history: 1 })], true],
+  "a restore with history: 'all'": [[restored({ history: 'all' })], true],
+  'a restore over a long history': [[store({ history: 'all' }), restored({ replace: true })], true],
+  'a restore, and then open()': [[restored(), cluster], true],
   'a change that is cut off': [[store({ history: 100 }), cutOffChange], true],
 };
 

@@ -998,7 +998,7 @@ export interface ExportOptions extends CallOptions {
 
 /** The options of `restoreStore`. */
 export interface RestoreStoreOptions
-  extends Pick<OpenStoreOptions, 'dir' | 'wasm' | 'sidecarWasm' | 'thread'> {
+  extends Pick<OpenStoreOptions, 'dir' | 'history' | 'compactWhenFull' | 'wasm' | 'sidecarWasm' | 'thread'> {
   /** A backup of a store, of a server, or of etcd. */
   backup: ReadableStream | Blob | ArrayBuffer | ArrayBufferView;
   /**

@@ -42,13 +42,10 @@ import { snapshot } from './snapshot.js';
  * @property {(order: Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
-const OPTIONS = {
-  ...MEMBER_OPTIONS,
-  history: CHECKED_LATER,
-  compactWhenFull: FLAG,
-  sidecarWasm: WASM,
-};
+const RETENTION = { history: CHECKED_LATER, compactWhenFull: FLAG };
+const OPTIONS = { ...MEMBER_OPTIONS, ...RETENTION, sidecarWasm: WASM };
 const RESTORE_OPTIONS = {
+  ...RETENTION,
   dir: DIRECTORY,
   backup: CHECKED_LATER,
   replace: FLAG,
@@ -127,11 +124,13 @@ export const storeRestorer = (platform) =>
     /** @param {RestoreStoreOptions} asked */
     async function restoreStore(asked) {
       const options = checkOptions('restoreStore', asked, RESTORE_OPTIONS);
-      const { dir, backup } = options;
+      const { dir, backup, history, compactWhenFull } = options;
       checkDir('restoreStore', dir);
       checkBackup(backup);
+      limitsOf(history);
+      const retention = { history, compactWhenFull };
       const member = { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] };
-      await restoreDirectory(platform, member, options).catch((error) => {
+      await restoreDirectory({ ...platform, retention }, member, options).catch((error) => {
         // Cancel the stream: the store that produces a backup cannot compact its history until the
         // backup has been read or canceled.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});

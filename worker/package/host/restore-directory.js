@@ -25,13 +25,14 @@ import { Code, EtcdError } from '../client/error.js';
 import { whenClosed } from './closing-clients.js';
 import { MEMBER, ONE_MEMBER, recoverReplacement, replace } from './replace.js';
 import { notNew } from './restore.js';
+import { recordRetention } from './retention.js';
 import { RESTORING, isMark } from './unused-directory.js';
 
 /** @import { RestoreStoreOptions } from '../index.js' */
-/** @import { Platform } from './open-store.js' */
+/** @import { Opener } from './retention.js' */
 
 /**
- * @param {Platform} platform
+ * @param {Opener} platform
  * @param {object} member the options of the store's member
  * @param {RestoreStoreOptions} options
  */
@@ -59,11 +60,13 @@ export async function restoreDirectory(
     sidecar: await platform.sidecarModule(sidecarWasm),
   };
   const file = (await platform.download?.(backup)) ?? backup;
-  if (replaces)
-    return replace(platform, dir, (staged) =>
+  if (replaces) {
+    await replace(platform, dir, (staged) =>
       platform.restore({ ...order, dir: staged }, file, thread),
     );
-  return whileSettingUp(dir, async () => {
+    return recordRetention(platform, dir);
+  }
+  await whileSettingUp(dir, async () => {
     const marks = (await platform.names(dir)).filter(isMark);
     if (!marks.includes(mark)) throw new Error('the directory was restored or deleted meanwhile');
     const failure = await platform.restore(order, file, thread).catch((error) => {
@@ -77,6 +80,7 @@ export async function restoreDirectory(
     for (const name of marks) await platform.remove(dir, name);
     if (failure) throw failure;
   });
+  return recordRetention(platform, dir);
 }
 
 /** @param {string} dir */
