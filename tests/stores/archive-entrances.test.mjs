@@ -267,18 +267,90 @@ scene('no program forms a new cluster beside data', async (stage) => {
   await world.npx(['--data-dir=default.kvorum'], cwd);
 });
 
-scene('a server that has waited restores nothing once its cluster has formed', async (stage) => {
-  const all = await servers(stage.dir, ['a', 'b', 'c']);
-  stage.members.push(...all);
-  const flags = [`--archive=${join(stage.dir, 'archive')}`, '--archive-restore'];
-  const [a, b, late] = all.map((server) => Object.assign(server, { flags }));
-  await late.start();
-  await late.kill();
-  await Promise.all([a.start(), b.start()]);
-  await until('the cluster', () => ask(a, 'kv/put', KEY));
-  await until('an upload', () =>
-    kvorum('ctl', 'archive', 'restore', join(stage.dir, 'archive'), join(stage.dir, 'backup.db')),
-  );
-  await late.start();
-  assert.equal((await until('the late member', () => ask(late, 'kv/range', KEY))).count, '1');
+scene('a member that has waited restores nothing once its cluster has formed', async (stage) => {
+  const project = await Project.unpack(stage.dir);
+  const aws = await startBucket(stage);
+
+  /** A member of `npx kvorum --relay`. Its start resolves once it runs. */
+  function relayed(name, relay, url) {
+    const dir = join(stage.dir, `${url.split('/').pop()}-${name}`);
+    const flags = [`--relay=${relay}`, `--member=${name}`, `--data-dir=${dir}`];
+    const program = ['--experimental-websocket', join(project.dir, PACKAGE, 'bin/kvorum.js')];
+    let [child, ended, said] = [undefined, undefined, ''];
+    const kill = () => child?.kill('SIGKILL') && ended;
+    stage.ends({ end: kill });
+    return {
+      kill,
+      async start() {
+        const args = [...program, ...flags, `--archive=${url}`, '--archive-restore'];
+        child = spawn(process.execPath, args, { env: aws, stdio: ['ignore', 'pipe', 'ignore'] });
+        [ended, said] = [once(child, 'close'), ''];
+        child.stdout.on('data', (text) => (said += text));
+        await until(`member ${name} to run`, () => said);
+      },
+      hasJoined: () => /"leader":"[12]"/.test(said),
+    };
+  }
+  const atHub = async (url, last = relayed) => {
+    const relay = `${(await stage.hub()).url.replace('http', 'ws')}/relay`;
+    return [relayed('1', relay, url), relayed('2', relay, url), last('3', relay, url)];
+  };
+  function worker(name, relay, url) {
+    const env = { ...aws, KVORUM_OBJECTS: name, KVORUM_RELAY: relay, KVORUM_ARCHIVE: url };
+    let edge;
+    return {
+      kill: () => edge.kill(),
+      async start() {
+        edge?.run();
+        edge ??= stage.ends(await Workerd.start({ ...env, KVORUM_ARCHIVE_RESTORE: 'true' }));
+        await until('the object', () => edge.post('/v3/maintenance/status'));
+      },
+      hasJoined: () => ask(edge, 'kv/range', KEY),
+    };
+  }
+
+  // Each has an archive, and returns three members that are not started.
+  const entrances = {
+    'kvorum server': [
+      join(stage.dir, 'archive'),
+      async (url) => {
+        const all = await servers(stage.dir, ['a', 'b', 'c']);
+        stage.members.push(...all);
+        const flags = [`--archive=${url}`, '--archive-restore'];
+        const hasJoined = () => ask(all[2], 'kv/range', KEY);
+        return all.map((server) => Object.assign(server, { flags, hasJoined }));
+      },
+    ],
+    'npx kvorum --relay': ['s3://bucket/npx', atHub],
+    "a cluster's Worker": ['s3://bucket/worker', (url) => atHub(url, worker)],
+  };
+  for (const [name, [url, create]] of Object.entries(entrances)) {
+    const [a, b, late] = await create(url);
+    await late.start();
+    await late.kill();
+    await Promise.all([a.start(), b.start()]);
+    const verify = [need('KVORUM_BIN'), ['ctl', 'archive', 'verify', url], { env: aws }];
+    await until(`an upload of ${name}`, () => promisify(execFile)(...verify));
+    await late.start();
+    await until(`the late member of ${name}`, late.hasJoined);
+    await Promise.all([a, b, late].map((member) => member.kill()));
+  }
+});
+
+scene('a restored server without the key adds nothing to an encrypted archive', async (stage) => {
+  const [url, key] = [join(stage.dir, 'archive'), join(stage.dir, 'key')];
+  await writeFile(key, '0123456789abcdef'.repeat(4));
+  const [archive, withKey] = [`--archive=${url}`, `--archive-key-file=${key}`];
+  const says = (server, text) =>
+    until(`${text}`, async () => text.test((await ask(server, 'maintenance/status')).errors));
+  const [[old], [restored]] = await Promise.all(['a', 'b'].map((it) => servers(stage.dir, [it])));
+  stage.members.push(old, restored);
+  await Object.assign(old, { flags: [archive, withKey] }).start();
+  await until('an upload', () => kvorum('ctl', 'archive', 'verify', url, withKey));
+  await old.kill();
+  await kvorum('ctl', 'archive', 'restore', url, withKey, `--data-dir=${restored.dir}`);
+  const before = await readdir(url);
+  await Object.assign(restored, { flags: [archive] }).start();
+  await says(restored, /is encrypted, and this member has no key/);
+  assert.deepEqual(await readdir(url), before);
 });

@@ -15,6 +15,7 @@ import {
 } from '../generated/constants.js';
 import { resumeDetector } from './resume.js';
 import { SocketState } from './socket-state.js';
+import { recordWaiting, waitsSince } from './waiting.js';
 
 const ASK_MS = 2000;
 // A socket with LINK_QUEUE_BYTES unsent is a relay that hangs: raft says again what is lost with
@@ -387,6 +388,10 @@ export class Host {
     return this.#isModuleBroken ? undefined : this.#member?.revision();
   }
 
+  get storedAuth() {
+    return this.#isModuleBroken ? undefined : this.#member?.storedAuth();
+  }
+
   get leaseCount() {
     return this.#isModuleBroken ? 0 : this.#member?.leaseCount(this.#now()) ?? 0;
   }
@@ -407,17 +412,20 @@ export class Host {
   // As `run`, with a sidecar if there is one. A member of a new cluster may begin with its archive.
   async runWith(disk, sidecar) {
     const { joins, invitation, members, isFirstOfAll } = this.#options;
+    let waits = false;
     if (sidecar && !joins && !invitation && this.#module.isNew(this.#options, disk)) {
       const store = new this.#module.Restore(this.#options, disk);
       try {
-        const token = await sidecar.restore(members.length === 1, store);
+        const token = await sidecar.restore(members.length === 1, store, waitsSince(disk.files()));
         if (token) this.#module.beginLog({ ...this.#options, token }, disk, store.finish());
         // Any other member may be about to join a cluster, so it checks while it runs.
         else if (members.length === 1 || isFirstOfAll) await sidecar.checkUnused();
+        waits = !token && members.length > 1;
       } finally {
         store.free();
       }
     }
+    recordWaiting(disk.files(), waits);
     sidecar?.spoolIn(disk.files());
     // The member's first turn comes before the sidecar starts, and must not purge what is not archived.
     if (sidecar) this.#options = { ...this.#options, archives: true };

@@ -105,8 +105,9 @@ impl Sidecar {
 
     /// Passes the initial data of a new cluster from the archive to `store`. Resolves to the
     /// cluster's token, or to `undefined` if there is nothing to restore. `is_alone` is whether the
-    /// cluster has a single member.
-    pub fn restore(&self, is_alone: bool, store: Store) -> Promise {
+    /// cluster has a single member, and `waits_since_ms` the time since which this one has waited
+    /// for the others.
+    pub fn restore(&self, is_alone: bool, store: Store, waits_since_ms: Option<f64>) -> Promise {
         if self.restore_is_relative && !is_alone {
             let text = "members must restore the same point: give a revision or a time, not an age";
             return Promise::reject(&JsError::new(text).into());
@@ -114,7 +115,8 @@ impl Sidecar {
         let (wanted, users) = (self.archive.clone().zip(self.restore), self.users);
         future_to_promise(async move {
             let Some((settings, point)) = wanted else { return Ok(JsValue::UNDEFINED) };
-            let found = restore::restore(&settings.archive, point, users, store).await;
+            let since_ms = waits_since_ms.map(|time_ms| time_ms as u64);
+            let found = restore::restore(&settings.archive, point, users, since_ms, store).await;
             Ok(found.map_err(|error| JsError::new(&format!("{error:#}")))?.into())
         })
     }

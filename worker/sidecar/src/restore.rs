@@ -106,9 +106,10 @@ pub(crate) async fn restore(
     archive: &Archive,
     point: RestorePoint,
     users: Users,
+    waits_since_ms: Option<u64>,
     store: Store,
 ) -> Result<Option<String>> {
-    let Some(cluster) = archive.to_restore(point).await? else { return Ok(None) };
+    let Some(cluster) = archive.to_restore(point, waits_since_ms).await? else { return Ok(None) };
     let mut sink = JsSink::new(store);
     let rebuilt = archive.rebuild(&cluster, point, users, &mut sink).await?;
     sink.finish(rebuilt).await?;

@@ -104,11 +104,13 @@ impl ArchiveArgs {
 
     /// Opens the archive, if one is configured, and restores from it if the flags ask for that.
     /// `is_alone` is `None` unless this member has no data and may form a new cluster; it is true
-    /// if the member is the only initial one. `clear` makes room in `dir` for a restore.
+    /// if the member is the only initial one. `waits_since_ms` is the time since which it has
+    /// waited for the others. `clear` makes room in `dir` for a restore.
     pub(crate) async fn open(
         &self,
         dir: &Path,
         is_alone: Option<bool>,
+        waits_since_ms: Option<u64>,
         clear: impl FnOnce(&Path) -> Result<()>,
     ) -> Result<Option<Settings>> {
         let Some(url) = &self.archive else { return Ok(None) };
@@ -116,7 +118,8 @@ impl ArchiveArgs {
         match is_alone {
             Some(_) if self.archive_restore => {
                 let source = self.key.find(archive.clone()).await?;
-                if let Some(cluster) = source.to_restore(RestorePoint::Newest).await? {
+                let cluster = source.to_restore(RestorePoint::Newest, waits_since_ms).await?;
+                if let Some(cluster) = cluster {
                     clear(dir)?;
                     restore::restore_newest(&source, &cluster, dir).await?;
                 }

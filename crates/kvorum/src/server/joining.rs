@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
 use axum::body::{Body, to_bytes};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -16,8 +15,7 @@ use hyper_util::rt::TokioIo;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::flags::{ServerArgs, Settings, has_url};
-use super::member_dir;
+use super::flags::{Settings, has_url};
 use super::peer_http::{MemberJson, PEER_NAMES};
 use crate::grpc_client::http1;
 use crate::transport::tls::{self, Tls};
@@ -37,13 +35,18 @@ struct Listed {
 
 pub(super) async fn adopt_listing(settings: &mut Settings, tls: Option<&Tls>) {
     let is_added = settings.membership.joins && settings.membership.invitation.is_none();
-    let own = settings.initial.get(&settings.name);
+    let (name, own) = (&settings.name, settings.initial.get(&settings.name));
     let Some(own) = own.filter(|own| is_added && !own.is_empty() && !settings.owner.has_formed)
     else {
         return;
     };
-    let found = find(settings, tls, own).await;
-    let Some(Listed { id, peer_urls, is_name_taken }) = found else { return };
+    let others = settings.initial.iter().filter(|(other, _)| *other != name);
+    let lookups = others.flat_map(|(_, urls)| urls).map(|url| look_up(url, tls, name, own));
+    let found = {
+        let mut found = lookups.collect::<FuturesUnordered<_>>().filter_map(std::future::ready);
+        timeout(TIMEOUT, found.next()).await
+    };
+    let Ok(Some(Listed { id, peer_urls, is_name_taken })) = found else { return };
     settings.initial.remove(&settings.name);
     if is_name_taken {
         settings.shown_name = std::mem::replace(&mut settings.name, format!("{id:x}"));
@@ -51,26 +54,6 @@ pub(super) async fn adopt_listing(settings: &mut Settings, tls: Option<&Tls>) {
         tracing::info!("another member has had the name {name:?}, so the peers call this one {id}");
     }
     settings.initial.insert(settings.name.clone(), peer_urls);
-}
-
-/// Whether this member has only waited so far, and its cluster has formed without it. That cluster
-/// would refuse it if it restored the archive now.
-pub(super) async fn is_late(args: &ServerArgs, settings: &Settings) -> Result<bool> {
-    let own = settings.initial.get(&settings.name);
-    let Some(own) = own.filter(|_| member_dir::is_blank(&settings.data_dir)) else {
-        return Ok(false);
-    };
-    let tls = args.tls.for_peers(&settings.data_dir, &settings.listen_peer)?;
-    Ok(find(settings, tls.as_deref(), own).await.is_some())
-}
-
-/// Asks all other initial members for the member with the peer URLs `own`.
-async fn find(settings: &Settings, tls: Option<&Tls>, own: &[ListenUrl]) -> Option<Listed> {
-    let name = &settings.name;
-    let others = settings.initial.iter().filter(|(other, _)| *other != name);
-    let lookups = others.flat_map(|(_, urls)| urls).map(|url| look_up(url, tls, name, own));
-    let mut found = lookups.collect::<FuturesUnordered<_>>().filter_map(std::future::ready);
-    timeout(TIMEOUT, found.next()).await.ok().flatten()
 }
 
 /// Asks the peer at `url` for the member with the peer URLs `own`.

@@ -114,10 +114,11 @@ where
     args.check_no_data_is_overlooked()?;
     args.discover().await?;
     let mut settings = args.settings()?;
-    let may_form =
-        args.archive.is_set() && settings.is_new() && !joining::is_late(&args, &settings).await?;
-    let is_alone = may_form.then_some(settings.initial.len() == 1);
-    let archive = args.archive.open(&settings.data_dir, is_alone, member_dir::wipe_blank).await?;
+    let is_alone =
+        (args.archive.is_set() && settings.is_new()).then_some(settings.initial.len() == 1);
+    let dir = &settings.data_dir;
+    let since_ms = if is_alone == Some(false) { member_dir::blank_since_ms(dir) } else { None };
+    let archive = args.archive.open(dir, is_alone, since_ms, member_dir::wipe_blank).await?;
     if is_alone.is_some() {
         // A restore may have replaced `member`.
         member_dir::prepare(&settings.data_dir)?;

@@ -4,6 +4,9 @@
 //! The host of a cluster of one asks before its start. One of several members starts at once,
 //! because it may be about to join a cluster that has formed. Its node gives no vote for a new
 //! cluster until [`check_while_founding`] allows that.
+//!
+//! A member that has only waited so far may still restore the archive, unless the others have
+//! formed their cluster meanwhile. That cluster would refuse it with restored data.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +14,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use api::sidecar::ArchiveCheck;
 use archive::RestorePoint;
+use tracing::warn;
 
 use super::objects::Archive;
 use crate::member::Member;
@@ -26,6 +30,23 @@ impl Archive {
             Some(refusal) => bail!(refusal),
             None => Ok(()),
         }
+    }
+
+    /// Whether the other members may have formed their cluster while this one has waited: a history
+    /// has begun in the archive since then, or the archive cannot be read.
+    pub(super) async fn may_be_late(&self, waits_since_ms: u64) -> bool {
+        match self.begun_after(waits_since_ms).await {
+            Ok(None) => return false,
+            Ok(Some(cluster)) => warn!(
+                "cluster {cluster} has formed while this member has waited, so it restores \
+                 nothing, and joins that cluster. To restore, start it with a new data directory"
+            ),
+            Err(error) => warn!(
+                "this member restores nothing, and joins its cluster if that has formed. \
+                 Otherwise restart it once it can read its archive: {error:#}"
+            ),
+        }
+        true
     }
 
     /// The message for the user, if the archive has data. Fails if it cannot be read.

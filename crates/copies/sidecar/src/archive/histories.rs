@@ -47,6 +47,12 @@ impl Archive {
         Ok(self.candidates(histories, point).await?.into_iter().next())
     }
 
+    /// A cluster whose history has begun after this time.
+    pub(super) async fn begun_after(&self, time_ms: u64) -> Result<Option<String>> {
+        let mut histories = self.histories().await?.into_iter();
+        Ok(histories.find(|history| history.begin_ms > time_ms).map(|history| history.cluster))
+    }
+
     /// The clusters that were written after this one, the most recent first. An archive takes
     /// another cluster only if that was restored from it, so these have continued its users.
     ///

@@ -38,9 +38,19 @@ pub trait Sink: Send {
 
 impl Archive {
     /// Chooses the archived cluster from which a member without data restores a point; `None` if
-    /// the newest moment is wanted, and the archive has no data.
-    pub async fn to_restore(&self, point: RestorePoint) -> Result<Option<String>> {
+    /// the newest moment is wanted and the archive has no data, or if the member may have to join a
+    /// cluster instead. `waits_since_ms` is the time since which it has waited for other members.
+    pub async fn to_restore(
+        &self,
+        point: RestorePoint,
+        waits_since_ms: Option<u64>,
+    ) -> Result<Option<String>> {
         check_not_in_future(point)?;
+        if let Some(since_ms) = waits_since_ms
+            && self.may_be_late(since_ms).await
+        {
+            return Ok(None);
+        }
         let cluster = self.newest_cluster(point).await?;
         if cluster.is_none() {
             ensure!(point == RestorePoint::Newest, "{} does not reach back that far", self.url);

@@ -10,6 +10,7 @@ use futures_util::StreamExt as _;
 use super::compare::{Verdict, compare_all, compare_part};
 use super::history::confirmed_status;
 use super::settings::Settings;
+use super::verify::is_damage;
 use super::writer::{Superseded, Writer};
 use crate::member::Member;
 use crate::runtime::sleep;
@@ -44,7 +45,8 @@ pub(super) struct End {
     pub(super) damage: Option<Error>,
 }
 
-/// Fails if the archive belongs to other clusters, from none of which this one was restored.
+/// Fails if the archive belongs to other clusters, from none of which this one was restored, or if
+/// this cluster would write in the clear what that one has encrypted.
 pub(super) async fn check_owner(settings: &Settings, member: &Member, cluster: &str) -> Result<()> {
     let others = settings.archive.clusters().await?;
     let origin_in_token = || format!("{:016x}", member.state().restored_from);
@@ -58,6 +60,22 @@ pub(super) async fn check_owner(settings: &Settings, member: &Member, cluster: &
         settings.archive.url,
         others.join(", ")
     );
+    let archive = &settings.archive;
+    if archive.key.is_none()
+        && others.contains(&origin)
+        && let Some(&(state, marker)) = archive.states(&origin).await?.states.last()
+        && let Err(error) = archive.read(&origin, Name::End(state, marker)).await
+    {
+        ensure!(
+            !matches!(error.downcast_ref(), Some(Invalid::KeyMissing)),
+            "{} is encrypted, and this member has no key, so it archives nothing. Start it with \
+             --archive-key-file, or set --archive to another directory or prefix",
+            archive.url
+        );
+        if !is_damage(&error) {
+            return Err(error);
+        }
+    }
     Ok(())
 }
 

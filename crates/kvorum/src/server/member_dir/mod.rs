@@ -143,6 +143,12 @@ pub(super) fn is_blank(dir: &Path) -> bool {
         && read().is_some_and(|log| node::restored::is_blank(&log))
 }
 
+/// The time of the first start in a [blank](is_blank) directory, which has written its `owner`.
+pub(super) fn blank_since_ms(dir: &Path) -> Option<u64> {
+    let written = dir.join(OWNER).metadata().ok()?.modified().ok().filter(|_| is_blank(dir))?;
+    written.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
 /// Removes the `member` of a [blank](is_blank) directory, so that a restore can take its place.
 pub(super) fn wipe_blank(dir: &Path) -> Result<()> {
     if !is_blank(dir) {
