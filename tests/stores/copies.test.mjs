@@ -1,5 +1,5 @@
 // A copy means what the original meant: an export has the remaining time of its keys, and a restore
-// uses no revision twice.
+// uses no revision twice, and opens no protected store.
 
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -35,6 +35,8 @@ const MAIN = `
   actions.watch = async (env, name, revision) => {
     for await (const { value } of store(env.STORES, name).watch('k', { revision })) return value;
   };
+  actions.copy = async (env, name, from, options) =>
+    store(env.STORES, name).restore(await store(env.STORES, from).backup(), options);
   actions.exportDuring = async (env, name, calls) => {
     const etcd = store(env.STORES, name);
     const stream = await etcd.export({ prefix: 'z/' });
@@ -176,21 +178,23 @@ scene('each restore over a store continues above its last revision', async (stag
   }
 });
 
-scene('no client takes a skipped revision for one of the restored history', async (stage) => {
+scene('no client takes an undone revision for one of the present history', async (stage) => {
   const stores = await start(stage);
   const etcd = stores.client('a');
   await etcd.put('k', 'saved');
   const backup = await download(stores, 'backup', 'a');
   const { revision } = await etcd.put('k', 'undone');
+  const undone = await download(stores, 'backup', 'a');
   await restore(stores, 'a', backup);
   await etcd.put('k', 'new');
 
-  const [token, remote] = [await stores.token('a', 'read'), await stores.connect('a')];
+  const token = await stores.token('a', 'read');
+  let remote = await stores.connect('a');
   const key = btoa('k');
   const post = async (path, body) => (await stores.post(token, path, body)).text();
   const inTxn = { success: [{ request_txn: { success: [{ requestRange: { key, revision } }] } }] };
   const watch = { create_request: { key, startRevision: revision + 1 } };
-  for (const [entrance, ask] of Object.entries({
+  const entrances = Object.entries({
     "the Worker's read": () => etcd.get('k', { revision }),
     "the Worker's watch": () => stores.act('watch', 'a', revision + 1),
     "a client's read": () => remote.get('k', { revision }),
@@ -204,8 +208,46 @@ scene('no client takes a skipped revision for one of the restored history', asyn
       const socket = await stores.socket(token, 'watch', watch);
       return until('an answer', () => socket.heard[0]);
     },
+  });
+  const refuseAll = async (after, why) => {
+    for (const [entrance, ask] of entrances) {
+      const answer = await ask().then(JSON.stringify, ({ message }) => message);
+      assert.match(answer, why, `${entrance} after ${after}`);
+    }
+  };
+  await refuseAll('a restore', RESTORED);
+  await restore(stores, 'a', await download(stores, 'backup', 'a'));
+  remote = await stores.connect('a');
+  await refuseAll('a second restore', RESTORED);
+
+  await restore(stores, 'a', undone);
+  assert.equal((await etcd.get('k', { revision })).kvs[0].value, 'undone');
+
+  await etcd.destroy();
+  await etcd.put('k', 'anew');
+  remote = await stores.connect('a');
+  await refuseAll('a deletion', /the store was restored|is a future revision/);
+});
+
+scene('no restore over a store turns authentication off, unless it is asked to', async (stage) => {
+  const bucket = await startBucket(stage);
+  const stores = await start(stage, { ...bucket, STORE_ARCHIVE: 's3://bucket/stores' });
+  await stores.client('open').put('k', 'saved');
+  await stores.client('open').archive();
+  const root = { user: 'root', password: 'secret' };
+  for (const [name, replace] of Object.entries({
+    backup: (options) => stores.act('copy', 'backup', 'open', options),
+    archive: (options) => stores.client('archive').restoreArchive({ from: 'open', ...options }),
   })) {
-    const answer = await ask().then(JSON.stringify, ({ message }) => message);
-    assert.match(answer, RESTORED, entrance);
+    const etcd = stores.client(name);
+    await etcd.call('auth/user/add', { name: root.user, password: root.password });
+    await etcd.call('auth/user/grant', { user: 'root', role: 'root' });
+    await etcd.call('auth/enable', {});
+    await stores.act('crash', name);
+    await replace({});
+    await assert.rejects(etcd.get('k'), /user name is empty/, name);
+    assert.equal((await stores.act('asUser', name, root, 'get', 'k')).kvs[0].value, 'saved', name);
+    await replace({ keepAuth: false });
+    assert.equal((await etcd.get('k')).kvs[0].value, 'saved', name);
   }
 });

@@ -312,6 +312,12 @@ impl Member {
         self.node.counts().revision as f64
     }
 
+    /// The users and roles, as an encoded `StoredAuth`.
+    #[wasm_bindgen(js_name = storedAuth)]
+    pub fn stored_auth(&self) -> Vec<u8> {
+        self.node.stored_auth().encode_to_vec()
+    }
+
     /// The revision of the last compaction.
     #[wasm_bindgen(js_name = compactRevision)]
     pub fn compact_revision(&self) -> f64 {

@@ -1,6 +1,6 @@
 //! Writes a history into the empty directory of a member: first the store, then the log.
 
-use api::history::HistoryPartResponse;
+use api::history::{HistoryPartResponse, StoredAuth};
 use api::{Bytes, Message as _};
 use kvorum_disk::Disk;
 use node::restored;
@@ -78,6 +78,23 @@ impl Restore {
         let store = self.take_store()?;
         self.store.insert(store).skip_to(revision as i64);
         Ok(())
+    }
+
+    /// Takes the users and roles of the store that is replaced, an encoded `StoredAuth`, if only
+    /// that one has authentication enabled. Call it once all parts are added.
+    #[wasm_bindgen(js_name = keepAuth)]
+    pub fn keep_auth(&mut self, replaced: Vec<u8>) -> Result<(), JsError> {
+        let replaced = StoredAuth::decode(Bytes::from(replaced))?;
+        if replaced.enabled && !self.has_auth() {
+            self.last.auth = Some(replaced);
+        }
+        Ok(())
+    }
+
+    /// Whether authentication is enabled, once all parts are added.
+    #[wasm_bindgen(js_name = hasAuth)]
+    pub fn has_auth(&self) -> bool {
+        self.last.auth.as_ref().is_some_and(|auth| auth.enabled)
     }
 
     /// Completes the store, and returns the digest for [`begin_log`].

@@ -132,6 +132,14 @@ export interface ReplaceOptions {
   force?: boolean;
 }
 
+export interface RestoreOptions extends ReplaceOptions {
+  /**
+   * Whether a store with authentication keeps its users and roles if the restored data has
+   * authentication off. It is true by default; `false` lets the restore turn authentication off.
+   */
+  keepAuth?: boolean;
+}
+
 export type Restored = {
   revision: number;
   /** The reason why the archive lacks the last changes of the replaced data. */
@@ -157,7 +165,7 @@ export interface StoreClient extends Client {
   /** Reads etcd's backup file: all keys with their history, leases and users. */
   backup(options?: CallOptions): Promise<ReadableStream<OwnBytes>>;
   /** Replaces all data by that of a backup file. If the file is refused, nothing changes. */
-  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView, options?: ReplaceOptions): Promise<Restored>;
+  restore(file: ReadableStream | Blob | ArrayBuffer | ArrayBufferView, options?: RestoreOptions): Promise<Restored>;
   /** Reads the keys of the current revision as lines of JSON, which the web UI imports. */
   export(options?: ExportOptions): Promise<ReadableStream<OwnBytes>>;
   /** Uploads all changes to the archive now. */
@@ -167,7 +175,7 @@ export interface StoreClient extends Client {
    * leaves out the histories that a later restore or deletion has begun. The store gets the archive's
    * newest users, passwords and roles, unless `users` is `'moment'`.
    */
-  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string; users?: 'newest' | 'moment' } & ReplaceOptions): Promise<Restored>;
+  restoreArchive(options?: { at?: number | Date; during?: Date; from?: string; users?: 'newest' | 'moment' } & RestoreOptions): Promise<Restored>;
   /**
    * Deletes the store with all its data. Its archive stays. Resolves to `{ archiveError: string }` if it
    * was allowed to lose the last changes, and otherwise to undefined. The result also passes for `void`.

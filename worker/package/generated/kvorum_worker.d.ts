@@ -6,6 +6,8 @@ export interface Restore {
   restart(): void;
   revision(): number;
   skipTo(revision: number): void;
+  keepAuth(replaced: Uint8Array): void;
+  hasAuth(): boolean;
   finish(): bigint;
 }
 

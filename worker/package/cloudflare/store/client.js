@@ -18,11 +18,12 @@ import { Remote, errorOf } from './remote.js';
 import { StoreTransport } from './transport.js';
 
 /** @import { CallOptions, ExportOptions } from '../../index.js' */
-/** @import { ReplaceOptions, Stores } from '../index.js' */
+/** @import { ReplaceOptions, RestoreOptions, Stores } from '../index.js' */
 /** @import { Caller } from './calls.js' */
 
 /** The lane of the calls that replace or delete all data. */
 const HISTORY = 'history';
+const RESTORING = { force: FLAG, keepAuth: FLAG };
 
 /** @type {typeof import('../index.js').store} */
 export const store = taking('store', 3, (stores, name, options = {}) => {
@@ -82,10 +83,10 @@ class StoreClient extends Client {
     return abortable(read(), signal);
   }
 
-  /** @param {any} file @param {ReplaceOptions} options */
+  /** @param {any} file @param {RestoreOptions} options */
   async restore(file, options = {}) {
     checkBackup(file);
-    const more = replacing(checkOptions('restore', options, { force: FLAG }));
+    const more = replacing(checkOptions('restore', options, RESTORING));
     // Convert the file to a byte stream, the only kind of stream that RPC can carry.
     const pieces = streamOf(/** @type {any} */ (new Response(file).body).values());
     return resultOf(await this.#remote.write(HISTORY, 'kvorumRestore', [pieces], more));
@@ -111,11 +112,10 @@ class StoreClient extends Client {
     return resultOf(await this.#remote.call('kvorumArchive', []));
   }
 
-  /** @param {{ at?: number | Date, during?: Date, from?: string, users?: string } & ReplaceOptions} options */
+  /** @param {{ at?: number | Date, during?: Date, from?: string, users?: string } & RestoreOptions} options */
   async restoreArchive(options = {}) {
-    const types = { at: CHECKED_LATER, during: CHECKED_LATER, from: TEXT, force: FLAG };
-    const checked = checkOptions('restoreArchive', options, { ...types, users: RESTORED_USERS });
-    const more = { options: { force: checked.force, users: checked.users } };
+    const types = { at: CHECKED_LATER, during: CHECKED_LATER, from: TEXT, users: RESTORED_USERS };
+    const more = replacing(checkOptions('restoreArchive', options, { ...types, ...RESTORING }));
     const { at, during, from = this.#name } = options;
     checkName(from);
     if (at !== undefined && !(at instanceof Date) && !(Number.isSafeInteger(at) && at > 0)) {
@@ -155,9 +155,9 @@ class StoreClient extends Client {
 /**
  * What `Remote.write` passes on to the object.
  *
- * @param {ReplaceOptions} options
+ * @param {RestoreOptions & { users?: string }} options
  */
-const replacing = ({ force }) => ({ options: { force } });
+const replacing = ({ force, keepAuth, users }) => ({ options: { force, keepAuth, users } });
 
 /**
  * Returns the pieces as a stream of known length, which R2 requires. The stream fails if a piece

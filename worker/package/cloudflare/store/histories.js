@@ -21,13 +21,13 @@ import { RESTORED } from './skipped-revisions.js';
 import { closeSocket } from './sockets.js';
 import { transfer } from './transfers.js';
 
-/** @import { ReplaceOptions } from '../index.js' */
+/** @import { ReplaceOptions, RestoreOptions } from '../index.js' */
 /** @import { Answer, Caller } from './calls.js' */
-/** @import { Source } from './restore.js' */
+/** @import { Replaced, Source } from './restore.js' */
 /** @import { Parts } from './running.js' */
 /** @import { Application, Starter } from './starter.js' */
 
-/** @typedef {(lastRevision: number | undefined) => unknown} Work what ends a history */
+/** @typedef {(replaced: Replaced) => unknown} Work what ends a history */
 
 /** The error for the sockets of a deleted store. After its code, `live()` ends. */
 const DELETED = { code: Code.NotFound, text: 'kvorum: the store was deleted' };
@@ -83,7 +83,7 @@ export class Histories {
   /**
    * @param {string} store
    * @param {ReadableStream} file
-   * @param {ReplaceOptions} [options]
+   * @param {RestoreOptions} [options]
    */
   restoreBackup(store, file, options) {
     return this.#inTurn((release) =>
@@ -95,7 +95,7 @@ export class Histories {
    * @param {string} store
    * @param {string} from
    * @param {string} moment
-   * @param {ReplaceOptions & { users?: string }} [options]
+   * @param {RestoreOptions & { users?: string }} [options]
    */
   restoreArchive(store, from, moment, options) {
     return this.#inTurn(async (release) => {
@@ -198,13 +198,15 @@ export class Histories {
   #replace(replace) {
     return this.#parts.resident.hold(async () => {
       if (!this.#starter.defect && !readFields(this.#parts.ctx))
-        return this.#endHistory(RESTORED, () => replace(1));
+        return this.#endHistory(RESTORED, () => replace({ revision: 1 }));
       // A store that cannot start must still be restored.
       const hasReplayed = await this.#starter
         .runIfExists()
         .then((running) => running && revisionAfterExpiry(running))
         .catch(() => undefined);
-      return this.#endHistory(RESTORED, (revision) => replace(hasReplayed && revision));
+      return this.#endHistory(RESTORED, ({ revision, auth }) =>
+        replace({ revision: hasReplayed && revision, auth }),
+      );
     });
   }
 
@@ -232,12 +234,12 @@ export class Histories {
    * @param {string} name
    * @param {Source} source
    * @param {() => void} release
-   * @param {ReplaceOptions} [options]
+   * @param {RestoreOptions} [options]
    */
   async #restore(name, source, release, options) {
     const settings = settingsOf(this.#application.options(name));
     const archiveError = await transfer(this.#parts, 'restore', async () => {
-      const replace = await replacement(this.#parts, name, settings, source);
+      const replace = await replacement(this.#parts, name, settings, source, options);
       try {
         const failure = await this.#archiveHistory(options);
         await this.#replace(replace);
@@ -277,9 +279,10 @@ export class Histories {
     const failure = await this.#parts.ctx.blockConcurrencyWhile(async () => {
       await this.#starter.started?.catch(() => undefined);
       const { running } = this.#starter;
-      const revision = running?.isLost ? undefined : running?.host.revision;
+      const host = running?.isLost ? undefined : running?.host;
+      const replaced = { revision: host?.revision, auth: host?.storedAuth };
       this.#starter.stop();
-      const error = await (async () => work(revision))().then(
+      const error = await (async () => work(replaced))().then(
         () => undefined,
         (thrown) => thrown,
       );

@@ -19,8 +19,8 @@ export const RECEIPTS_TABLE = `${PREFIX}receipts`;
  * @property {number} archived the revision up to which the archive has all changes
  * @property {number | null} uploadAt the time of the next upload, if changes wait for one
  * @property {number} [begunAt] the time of the history's first change, until it is uploaded
- * @property {import('./skipped-revisions.js').Skipped} [skipped] the revisions of the history that
- *   the last restore has replaced, as far as the backup lacked them
+ * @property {import('./skipped-revisions.js').Skipped[]} [skipped] the revisions of the histories
+ *   that restores have replaced, as far as this history lacks them
  * @property {boolean} [isArchiveOptional] whether `archive.required` is false, for when `options()`
  *   throws
  * @typedef {object} UpkeepRecord

@@ -10,9 +10,9 @@ import { fields as fieldsOf } from '../../client/protobuf.js';
 import { REAL_TIME } from '../../client/time.js';
 import { RESTORED_FILE } from '../../generated/constants.js';
 import { archivedTime, sidecarFor } from './archive.js';
-import { newFields, replaceFields, schemaOf } from './record.js';
+import { newFields, readFields, replaceFields, schemaOf } from './record.js';
 import { memberOptions, openFiles } from './running.js';
-import { skipUsed } from './skipped-revisions.js';
+import { ROWS, Skips } from './skipped-revisions.js';
 import { loadMember, loadSidecar } from '../object/modules.js';
 
 /** @import { Restore } from '../../generated/kvorum_worker.js' */
@@ -34,10 +34,16 @@ const CACHE_BYTES = 1024 * 1024;
  */
 const STALL_MS = 30_000;
 const STALLED = `kvorum: the stream of the backup has sent nothing for ${STALL_MS / 1000} s; nothing was changed, try again`;
-/** The field `HistoryPartResponse.rows` in crates/member/api/src/history.rs. */
-const ROWS = 2;
+const AUTH_UNKNOWN =
+  'could not start, and is restored without authentication. If it had users, add them again';
 
-/** @typedef {(store: Restore, files: SqlFiles, loop: EventLoop) => Promise<void>} Source */
+/** @typedef {Pick<Restore, 'add' | 'restart'>} Sink */
+/** @typedef {(store: Sink, files: SqlFiles, loop: EventLoop) => Promise<void>} Source */
+/**
+ * @typedef {object} Replaced what the old member knew when it stopped; nothing if it cannot start
+ * @property {number} [revision]
+ * @property {Uint8Array} [auth] its users and roles
+ */
 
 /** @param {ObjectState} ctx @param {ReadableStream<Uint8Array>} stream @returns {Source} */
 export const fromBackup = (ctx, stream) => async (store, files, loop) => {
@@ -71,7 +77,7 @@ export const fromBackup = (ctx, stream) => async (store, files, loop) => {
  *
  * @param {ObjectState} ctx
  * @param {EventLoop} loop
- * @param {Restore} store
+ * @param {Sink} store
  * @param {{ size: number, read(at: number, count: number): Uint8Array }} file
  */
 async function addAllButLast(ctx, loop, store, file) {
@@ -127,7 +133,7 @@ async function* piecesOf(stream) {
  * part of a backup has no rows, and so is not split.
  *
  * @param {EventLoop} loop
- * @param {Restore} store
+ * @param {Sink} store
  * @param {Uint8Array} part
  */
 async function addInSteps(loop, store, part) {
@@ -207,14 +213,15 @@ export function removeIncoming({ ctx, tables, upkeep, alarm }) {
 
 /**
  * Writes the new store's file. Returns a function that completes it, and atomically swaps it for
- * the old files. That takes the last revision of the member, which must be stopped.
+ * the old files. The member must be stopped for that.
  *
  * @param {Parts} parts
  * @param {string} name
  * @param {import('./options.js').Settings} settings
  * @param {Source} source
+ * @param {import('../index.js').RestoreOptions} [asked]
  */
-export async function replacement(parts, name, settings, source) {
+export async function replacement(parts, name, settings, source, { keepAuth = true } = {}) {
   const { ctx, tables, loop } = parts;
   // The memory of an instance never shrinks, so the restore has one of its own.
   const wasm = await loadMember();
@@ -227,14 +234,18 @@ export async function replacement(parts, name, settings, source) {
     { ...options, cacheBytes: CACHE_BYTES },
     wasm.Disk.onFiles({ open: () => incoming.open(STORE) }),
   );
+  const skips = new Skips(store, readFields(ctx)?.skipped);
   try {
-    await source(store, incoming, loop);
+    await source(skips, incoming, loop);
   } catch (error) {
     removeIncoming(parts);
     throw error;
   }
-  return (/** @type {number | undefined} */ lastRevision) => {
-    fields.skipped = skipUsed(store, lastRevision);
+  return (/** @type {Replaced} */ { revision, auth }) => {
+    fields.skipped = skips.skipUsed(revision);
+    if (keepAuth && auth) store.keepAuth(auth);
+    if (keepAuth && !revision && !store.hasAuth())
+      console.warn(`kvorum: store ${JSON.stringify(name)} ${AUTH_UNKNOWN}`);
     const digest = store.finish();
     ctx.storage.transactionSync(() => {
       const files = openFiles(tables);

@@ -12,7 +12,7 @@ import { hostWithServices } from '../object/hosting.js';
 import { ENDS_WITH_KEYS, WRITE } from '../../client/ttl.js';
 import { Answered } from './answered.js';
 import { Archive } from './archive.js';
-import { TXN, checkExpiry, parseRequest, resultOf } from './calls.js';
+import { TXN, WATCH, checkExpiry, parseRequest, resultOf } from './calls.js';
 import { Counters } from './counters.js';
 import { changesKeys, effectOf, isWrite } from './effect.js';
 import { LeaseCap } from './lease-cap.js';
@@ -27,7 +27,7 @@ import { SqlFiles } from '../object/files.js';
 import { isBroken, remainsOf, sharedInstance } from '../object/instances.js';
 import { DATABASE_BYTES } from '../object/limits.js';
 import { loadMember } from '../object/modules.js';
-import { refuseSkipped } from './skipped-revisions.js';
+import { refuseSkipped, refuseWatchAhead } from './skipped-revisions.js';
 import { Sockets } from './sockets.js';
 import { transfer } from './transfers.js';
 import { Writes } from './writes.js';
@@ -222,6 +222,7 @@ export class Running {
     const { secret, skipped } = this.fields;
     const request = await confineRequest(caller, path, body, secret, this.#parts.rates);
     refuseSkipped(skipped, path, request);
+    if (path === WATCH) await refuseWatchAhead(this, request);
     return request;
   }
 

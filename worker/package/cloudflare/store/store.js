@@ -47,7 +47,7 @@ import { IN_TRANSACTION, watchTransactions } from './transactions.js';
 import { backUp, transfer } from './transfers.js';
 import { Upkeep } from './upkeep.js';
 
-/** @import { ReplaceOptions } from '../index.js' */
+/** @import { ReplaceOptions, RestoreOptions } from '../index.js' */
 /** @import { Answer, Caller } from './calls.js' */
 /** @import { Parts } from './running.js' */
 /** @import { SequenceNumber } from './sequence.js' */
@@ -230,7 +230,7 @@ export class Store extends DurableObject {
    * @param {Caller} caller
    * @param {ReadableStream} file
    * @param {SequenceNumber} sequenceNumber
-   * @param {ReplaceOptions} [options]
+   * @param {RestoreOptions} [options]
    */
   kvorumRestore(caller, file, sequenceNumber, options) {
     const restore = () => this.#histories.restoreBackup(caller.store, file, options);
@@ -242,7 +242,7 @@ export class Store extends DurableObject {
    * @param {string} from
    * @param {string} moment
    * @param {SequenceNumber} sequenceNumber
-   * @param {ReplaceOptions} [options]
+   * @param {RestoreOptions} [options]
    */
   kvorumRestoreArchive(caller, from, moment, sequenceNumber, options) {
     const restore = () => this.#histories.restoreArchive(caller.store, from, moment, options);

@@ -1,6 +1,7 @@
 //! Reports this member's status (role, term, indexes, peers) to its host and, through relays, to
 //! consoles.
 
+use api::history::StoredAuth;
 use api::identity::RaftId;
 use api::report::{MemberReport, Role};
 
@@ -41,6 +42,11 @@ impl Node {
             counts.events_sent = running.watches.events_sent;
         }
         counts
+    }
+
+    /// The users and roles, as of the entries that have been applied.
+    pub fn stored_auth(&self) -> StoredAuth {
+        self.state.users.stored()
     }
 
     /// Takes the events for the host's log, oldest first.
