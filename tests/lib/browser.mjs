@@ -6,7 +6,6 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { chromium } from 'playwright-core';
 
 import { need } from './env.mjs';
 import { Tab } from './tab.mjs';
@@ -84,6 +83,7 @@ export class Browser {
   }
 
   async connect() {
+    const { chromium } = await import('playwright-core');
     this.playwright = await chromium.connectOverCDP(this.at, { noDefaults: true });
     this.context = this.playwright.contexts()[0];
   }

@@ -3,7 +3,6 @@
 
 import { appendFile, cp, readlink, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { firefox } from 'playwright-core';
 
 import { Browser } from './browser.mjs';
 import { need } from './env.mjs';
@@ -62,6 +61,7 @@ export class Firefox extends Browser {
     const prefs = this.switches
       .filter((text) => text.startsWith('--pref='))
       .map((text) => text.split('='));
+    const { firefox } = await import('playwright-core');
     this.context = await firefox.launchPersistentContext(this.profile, {
       channel: 'moz-firefox',
       executablePath: need('FIREFOX'),
