@@ -14,8 +14,8 @@ use crate::{root, run};
 /// The test programs of `kvorum` that `cargo test` and `--all-targets` do not select.
 pub(crate) const TARGETS: [&str; 3] = ["--test=program", "--test=kill", "--test=diff_etcd"];
 
-/// The module of the long test `fault-calls`, which a usual run skips.
-pub(super) const FAULT_CALLS: &str = "faults::every_call::";
+/// Begins the names of the tests that a usual run leaves to the long test `fault-calls`.
+pub(super) const FAULT_CALLS: &str = "faults::every_call::etcd_and_a_test_cluster_";
 
 /// The module of `program` whose timeouts are findings, and so get no second run.
 const UNREPEATED: &str = "killed::";

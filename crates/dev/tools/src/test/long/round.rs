@@ -107,7 +107,7 @@ pub(super) fn cases(args: &str, cases: u64) -> Outcome {
 }
 
 pub(super) fn fault_calls(prepared: &Prepared) -> Outcome {
-    let mut tests = cargo_test(&format!("--test=program -- --ignored {FAULT_CALLS}"));
+    let mut tests = cargo_test(&format!("--test=program -- --include-ignored {FAULT_CALLS}"));
     logged("long-fault-calls", tools::with_env(&mut tests, &prepared.env), Counts::of_cargo)
 }
 
