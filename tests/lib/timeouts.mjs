@@ -8,10 +8,6 @@ const QUOTED_CHARS = 1000;
 
 let crashes = [];
 
-// Node reports no crash of a file in which a test has failed, so the runner needs this line.
-if (process.argv[1]?.endsWith('.test.mjs'))
-  process.once('beforeExit', () => console.log('the file has run to its end'));
-
 /** Tells the runner of a failure after which no test of this file may be repeated. */
 export function reportCrash(text) {
   console.log(`CRASHED: ${text}`);

@@ -47,7 +47,9 @@ impl Counts {
             log.lines().filter_map(|line| line.strip_prefix(head)?.trim().parse::<u64>().ok()).sum()
         };
         let failed = after("# fail ") + after("# cancelled ");
-        Self { passed: after("# pass "), failed, skipped: after("# skipped ") }.without_skipped(log)
+        let count = |is: fn(&str) -> bool| log.lines().filter(|line| is(line)).count() as u64;
+        let passed = after("# pass ").saturating_sub(count(is_empty_file));
+        Self { passed, failed, skipped: count(is_skipped_by_node) }.without_skipped(log)
     }
 
     /// Corrects the count of tests that gave up while they ran, which their runner has passed.
@@ -60,11 +62,23 @@ impl Counts {
 /// Why tests could not run on this machine. Those that are left to a long test are not among them.
 pub(super) fn skip_reasons(log: &str) -> impl Iterator<Item = &str> {
     log.lines().filter_map(|line| {
-        let is_of_node = line.trim_start().starts_with("ok ") && line.contains(" # SKIP");
-        let of_node = (is_of_node && !line.ends_with(SLOW)).then(|| line.trim_start());
+        let of_node =
+            (is_skipped_by_node(line) && !line.ends_with(SLOW)).then(|| line.trim_start());
         let of_go = line.starts_with("--- SKIP").then_some(line);
         line.split_once(SKIPPED).map(|(_, reason)| reason).or(of_node).or(of_go)
     })
+}
+
+/// Whether this line of Node's report is a result that proves nothing. Node's own count of skipped
+/// tests lacks suites, tests with the option `todo`, and files without tests.
+fn is_skipped_by_node(line: &str) -> bool {
+    let is_result = line.trim_start().trim_start_matches("not ").starts_with("ok ");
+    (is_result && (line.contains(" # SKIP") || line.contains(" # TODO"))) || is_empty_file(line)
+}
+
+/// Node reports a file without tests as one passed test, which has the file's name.
+fn is_empty_file(line: &str) -> bool {
+    line.starts_with("ok ") && line.ends_with(".test.mjs")
 }
 
 /// The number of inputs in the fuzzer's line `fuzz NAME: N inputs, …`. Returns 0 for a failed
@@ -117,6 +131,19 @@ mod tests {
     fn results_of_node_are_added_up() {
         let log = "ok 1 - a\n# tests 5\n# pass 3\n# fail 1\n# cancelled 1\n# skipped 0\n";
         assert_eq!(Counts::of_node(log), Counts::new(3, 2));
+    }
+
+    #[test]
+    fn what_node_has_not_run_is_skipped() {
+        for (result, passed) in [
+            ("ok 1 - a suite # SKIP no IPv6", 0),
+            ("    not ok 1 - a # TODO", 0),
+            ("ok 1 - /tests/empty.test.mjs", 1),
+        ] {
+            let log = format!("{result}\n# pass {passed}\n# fail 0\n# skipped 0\n");
+            assert_eq!(Counts::of_node(&log), Counts { skipped: 1, ..Counts::default() }, "{log}");
+            assert_eq!(skip_reasons(&log).count(), 1, "{log}");
+        }
     }
 
     #[test]

@@ -125,6 +125,7 @@ fn may_repeat(file: &Path, report: &str, unrepeated: &[Listed]) -> bool {
     // A report without its summary is from a run that hung.
     let has_ended = Counts::of_node(report).failed > 0;
     has_ended
+        && ensure_titles_exist(file, report, unrepeated).is_ok()
         && timeouts::only_in_node(report)
         && !failed(report).iter().any(|test| is_listed(test.name))
 }
@@ -229,7 +230,8 @@ mod tests {
 
     #[test]
     fn a_listed_test_is_not_repeated() {
-        let failure = "not ok 1 - kill \\# 1\n  ---\n  name: 'TimeoutError'\n  ...\n";
+        let failure = "# Subtest: another\n# Subtest: kill \\# 1\n\
+                       not ok 2 - kill \\# 1\n  ---\n  name: 'TimeoutError'\n  ...\n";
         let (report, file) = (
             format!("{failure}# the file has run to its end\n# fail 1\n"),
             root::path("tests/page/keys.test.mjs"),
@@ -237,6 +239,7 @@ mod tests {
         let is_repeated = |list| may_repeat(&file, &report, &parse_list(list).unwrap());
         assert!(is_repeated("page/killed.test.mjs\npage/keys.test.mjs: another"));
         assert!(!is_repeated("page/keys.test.mjs") && !is_repeated("page/keys.test.mjs: kill # 1"));
+        assert!(!is_repeated("page/keys.test.mjs: its former title"));
         assert!(!may_repeat(&file, &report.replace("# fail 1", ""), &[]), "the run has hung");
     }
 }

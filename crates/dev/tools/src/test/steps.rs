@@ -214,6 +214,7 @@ fn wasm(prepared: &Prepared) -> Outcome {
 pub(crate) fn node_tests(prepared: &Prepared, files: &[PathBuf]) -> Command {
     let node = prepared.env.iter().find(|(name, _)| *name == "NODE").map(|(_, node)| node);
     let mut command = run::command(node.map_or(Path::new("node"), PathBuf::as_path));
+    command.arg(format!("--import={}", root::path("tests/lib/preload.mjs").display()));
     // One file at a time, because several browsers on two cores would time out.
     command.args(["--test", "--test-concurrency=1", "--test-reporter=tap"]).args(files);
     tools::with_env(&mut command, &prepared.env);
