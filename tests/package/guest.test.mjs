@@ -320,9 +320,9 @@ scene('a guest keeps its copy if --force-new-cluster has removed it', async (sta
   server.flags = ['--force-new-cluster'];
   await server.start();
   await until('an invitation', () => ctl(server, 'member', 'invite'));
-  await assert.rejects(open({ join: link, offline: false }), { kind: 'MemberRemoved' });
+  await assert.rejects(open({ join: link, offline: false }), { kind: 'RemovedAfterRollback' });
   // A new invitation does not replace the copy either.
-  await assert.rejects(open({ offline: false }), { kind: 'MemberRemoved' });
+  await assert.rejects(open({ offline: false }), { kind: 'RemovedAfterRollback' });
   assert.equal((await foldersIn(join(stage.dir, 'guest'))).length, 1);
 });
 
