@@ -21,7 +21,7 @@ test('seeded lives have one owner, lose no write, repeat no event, and end each 
 
 test('a visible tab that cannot get the lock after cleared storage is served by a hidden one', () => {
   const seed = 1799409778;
-  return new Life(new Simulation(seed)).play(seed, 20);
+  return new Life(new Simulation(seed)).play(seed, 20, ['leave']);
 });
 
 /** A test with a client in each of three tabs, of which the last is visible. */
@@ -128,4 +128,22 @@ withTabs('the last put of a page that is left needs no round trip', async (life,
   await world.sleep(0);
   await life.kill(a.tab);
   await world.until('the put', () => world.disk.kvs.some(({ key }) => atob(key) === `k${put.id}`));
+});
+
+withTabs('a cached owner stores its last put, and lets go', async (life, [a, , owner], world) => {
+  const put = await life.leave(owner.tab);
+  assert.deepEqual((await life.run(a, 'get')).result, [`k${put.id}`]);
+  assert.ok(world.disk.member.page !== owner.tab.page);
+  await owner.tab.thaw();
+  await life.settle();
+  assert.equal(put.result, 2);
+  await owner.tab.show();
+  await world.until('the handover', () => world.disk.member?.page === owner.tab.page);
+});
+
+withTabs('a page that returns gets the events that it has missed', async (life, [a, b], world) => {
+  await life.leave(a.tab);
+  await life.run(b, 'put');
+  await a.tab.thaw();
+  await world.until('both events', () => a.events.length === 2);
 });

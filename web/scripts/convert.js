@@ -1,6 +1,7 @@
 // Converts data directories of early versions. The wasm module for this is loaded only when a
 // member cannot start from its directory.
 
+import { empty } from '../../worker/package/browser/removal.js';
 import { loadModule } from './wasm.js';
 
 /**
@@ -113,7 +114,8 @@ class OpenFiles {
 
   /** @param {string} name */
   remove(name) {
-    this.#handles.get(name)?.truncate(0);
+    const file = this.#handles.get(name);
+    if (file) empty(file);
     this.#names.delete(name);
   }
 }

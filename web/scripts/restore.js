@@ -9,6 +9,7 @@
 /// <reference lib="dom" />
 /// <reference lib="dom.asynciterable" />
 
+import { freeQuota } from '../../worker/package/browser/removal.js';
 import {
   MEMBERS_DIR,
   RESTORED_FILE,
@@ -23,6 +24,8 @@ const COMMITTED = 'committed';
 const ATTEMPTS = 50;
 const RETRY_MS = 100;
 const CREATE = { create: true };
+
+const startWorker = () => new Worker(new URL('restorer.js', import.meta.url), { type: 'module' });
 
 /**
  * What the members of the new cluster start from: `browser.js` reads it.
@@ -160,7 +163,7 @@ async function hasFormed(home) {
  * @returns {Promise<{ summary: string, backup: Backup }>}
  */
 function inWorker(job, show) {
-  const worker = new Worker(new URL('restorer.js', import.meta.url), { type: 'module' });
+  const worker = startWorker();
   /** @type {Promise<{ summary: string, backup: Backup }>} */
   const done = new Promise((resolve, reject) => {
     worker.onerror = ({ message }) =>
@@ -259,7 +262,16 @@ const move = (file, to, name) => patiently(() => /** @type {any} */ (file).move(
 
 /** @param {FileSystemDirectoryHandle} parent @param {string} name */
 const remove = (parent, name) =>
-  patiently(() => parent.removeEntry(name, { recursive: true }).catch(ignoreMissing));
+  patiently(async () => {
+    await free([parent, name]);
+    await parent.removeEntry(name, { recursive: true }).catch(ignoreMissing);
+  });
+
+/**
+ * Frees the quota of a file or directory that is about to be removed.
+ * @param {[FileSystemDirectoryHandle, string]} entry its parent and its name
+ */
+export const free = ([parent, name]) => freeQuota(parent, name, startWorker);
 
 /** @param {() => Promise<unknown>} attempt */
 async function patiently(attempt) {

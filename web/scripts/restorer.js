@@ -7,6 +7,7 @@
 
 /// <reference lib="dom" />
 
+import { answerRemoval } from '../../worker/package/browser/removal.js';
 import { kindOfText } from '../../worker/package/client/error-kinds.js';
 import { RESTORED_FILE } from '../../worker/package/generated/constants.js';
 import { createSidecar } from './folder.js';
@@ -191,7 +192,7 @@ async function prepare({ file: chosen, folder, at, members, staging }) {
 
 self.onmessage = async ({ data }) => {
   try {
-    self.postMessage(await prepare(data));
+    self.postMessage(await (data.type === 'remove' ? answerRemoval(data) : prepare(data)));
   } catch (error) {
     const { name, message } = /** @type {Error} */ (error);
     const isFull = name === 'QuotaExceededError' || kindOfText(message) === 'DiskFull';

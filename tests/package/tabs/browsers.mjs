@@ -29,6 +29,8 @@ const THREAD = `
   self.crashes.onmessage = () => { throw new Error('a crash on command'); };
 `;
 
+const transition = (type) => dispatchEvent(new PageTransitionEvent(type, { persisted: true }));
+
 export class Site {
   static async start(stage, switches) {
     const project = await Project.unpack(stage.dir);
@@ -72,7 +74,19 @@ export class Site {
         if (await page.evaluate('!document.hidden')) await this.control.bringToFront();
         await setState('frozen');
       },
-      thaw: () => setState('active'),
+      // Chromium caches no page that holds a lock, so the events are imitated.
+      leave: async (writeLast) => {
+        await this.control.bringToFront();
+        await page.evaluate(transition, 'pagehide');
+        await writeLast();
+        tab.isCached = true;
+        await setState('frozen');
+      },
+      thaw: async () => {
+        await setState('active');
+        if (tab.isCached) await page.evaluate(transition, 'pageshow');
+        tab.isCached = false;
+      },
       reload: () => page.reload(),
       kill: () => page.close(),
       /** Whether this tab holds the lock of the directory `data`. */

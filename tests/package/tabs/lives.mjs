@@ -1,7 +1,8 @@
 // A *life* is a seeded series of steps in several tabs that share a directory. It is played in a
 // *world*, which is simulated (simulation.mjs) or a browser (browsers.mjs):
 //
-//   openTab(report)    a visible tab: begin(operation), show(), freeze(), thaw(), reload(), kill()
+//   openTab(report)    a visible tab: begin(operation), show(), freeze(), thaw(), reload(), kill(),
+//                      and leave(writeLast), which puts it into the back-forward cache until thaw()
 //   failStarts(bool), crash(), clear(), sleep(ms), until(what, condition), owners()
 
 import assert from 'node:assert/strict';
@@ -10,7 +11,7 @@ const DATA_LOSS = 15;
 const TABS = 4;
 /** With only these steps, nothing may fail but the calls of a client that is being closed. */
 const GENTLE = 'tab open open remount close show show put put put put get'.split(' ');
-const FAULTS = 'kill reload freeze failStarts crash clear'.split(' ');
+const FAULTS = 'kill reload freeze leave failStarts crash clear'.split(' ');
 
 /** Returns a function that draws a whole number below its argument. */
 export function randomOf(seed) {
@@ -49,12 +50,12 @@ export class Life {
     return client;
   }
 
-  async begin(client, type, dir) {
+  async begin(client, type, dir, isAtOnce) {
     const operation = { id: this.operations.length, type, client, epoch: this.#epoch };
     if (type === 'get') operation.expected = this.#acknowledged();
     if (type === 'close') client.isClosed = true;
     this.operations.push(operation);
-    await client.tab.begin({ id: operation.id, type, client: client.id, dir });
+    await client.tab.begin({ id: operation.id, type, client: client.id, dir }, isAtOnce);
     return operation;
   }
 
@@ -71,10 +72,10 @@ export class Life {
   }
 
   /** Plays and checks the life of a seed. A quarter of the seeds have no faults. */
-  async play(seed, length) {
+  async play(seed, length, excluded = []) {
     const random = randomOf(seed);
     const pick = (list) => list[random(list.length)];
-    const faults = FAULTS.filter(() => seed % 4 > 0 && random(3) > 0);
+    const faults = FAULTS.filter((one) => !excluded.includes(one) && seed % 4 > 0 && random(3) > 0);
     try {
       for (let count = 0; count < length; count += 1) {
         await this.#step(count < 2 ? 'tab' : pick([...GENTLE, ...faults]), pick);
@@ -111,6 +112,8 @@ export class Life {
       await this.kill(tab);
     } else if (tab.isFrozen) {
       await tab.thaw();
+    } else if (step === 'leave') {
+      await this.leave(tab);
     } else if (step === 'show' || step === 'freeze') {
       await tab[step]();
     } else {
@@ -123,6 +126,14 @@ export class Life {
   async kill(tab) {
     this.tabs.splice(this.tabs.indexOf(tab), 1);
     await this.#unload(tab).kill();
+  }
+
+  /** Leaves a page that puts a key in `pagehide`. Returns that operation. */
+  async leave(tab) {
+    const client = this.#living().find((one) => one.tab === tab && one.opening.hasEnded);
+    let put;
+    await tab.leave(async () => (put = client && (await this.begin(client, 'put', '', true))));
+    return put;
   }
 
   async clear() {

@@ -31,6 +31,8 @@ export class Simulation {
     this.deliversToFrozen = seed % 2 === 1;
     /** Whether a page gets `pagehide` before it ends, or is frozen in the back-forward cache. */
     this.hidesPages = seed % 3 === 0;
+    /** Whether a page in the back-forward cache loses its locks, as in newer versions of WebKit. */
+    this.unlocksCached = seed % 5 > 0;
   }
 
   /** Usually a few milliseconds. */
@@ -82,12 +84,17 @@ export class Simulation {
       get isFrozen() {
         return Boolean(tab.page.held);
       },
-      begin: (operation) => tab.page.after(0, () => tab.page.begin(operation)),
+      begin: (operation, isAtOnce) =>
+        isAtOnce ? tab.page.begin(operation) : tab.page.after(0, () => tab.page.begin(operation)),
       show: () => this.#show(tab.page),
       freeze: async () => {
         if (this.visible === tab.page) await this.#show(undefined);
         if (this.hidesPages) tab.page.leave();
         tab.page.held = [];
+      },
+      leave: async (writeLast) => {
+        if (this.visible === tab.page) await this.#show(undefined);
+        await tab.page.enterCache(writeLast);
       },
       thaw: () => tab.page.thaw(),
       kill: () => tab.page.kill(),
@@ -129,9 +136,12 @@ class Page {
   /** The tasks that wait while the page is frozen. */
   held;
   visibilityListeners = new Set();
+  isCached = false;
+  #cacheListeners = new Set();
   #isDead = false;
   #isLeaving = false;
-  #lockReleases = new Set();
+  /** The function that releases each lock or request, and the one that then rejects it. */
+  #lockReleases = new Map();
 
   constructor(world, report) {
     this.world = world;
@@ -168,10 +178,26 @@ class Page {
     this.visibilityListeners.forEach((listener) => listener());
   }
 
+  /** As in WebKit: the page's threads keep their files, and its channels drop all messages. */
+  async enterCache(writeLast) {
+    this.leave();
+    await microtasks(await writeLast());
+    await microtasks(this.#cacheListeners.forEach((listener) => listener(true)));
+    this.isCached = true;
+    this.held = [];
+    if (this.world.disk.member?.page === this) this.world.violate('a cached page has the files');
+    for (const [release, reject] of this.world.unlocksCached ? this.#lockReleases : []) {
+      release();
+      this.after(0, () => reject(new Error('the page was cached')));
+    }
+  }
+
   async thaw() {
     this.#isLeaving = false;
-    const { held } = this;
+    const { held, isCached } = this;
     this.held = undefined;
+    this.isCached = false;
+    if (isCached) await microtasks(this.#cacheListeners.forEach((listener) => listener(false)));
     for (const run of held) await microtasks(run());
   }
 
@@ -182,7 +208,7 @@ class Page {
     this.visibilityListeners.clear();
     for (const channel of world.channels) if (channel.page === this) channel.close();
     if (world.disk.member?.page === this) world.disk.member = undefined;
-    for (const release of this.#lockReleases) release();
+    for (const release of this.#lockReleases.keys()) release();
   }
 
   async #open(path) {
@@ -198,12 +224,16 @@ class Page {
       isVisible: () => world.visible === this,
       isLeaving: () => this.#isLeaving,
       isFrozen: () => Boolean(this.held),
-      subscribe: (onTick, onVisibility) => {
+      subscribe: (onTick, onVisibility, onCache) => {
         const tick = () =>
           this.visibilityListeners.has(onVisibility) && (this.after(1000, tick), onTick());
         this.after(1000, tick);
         this.visibilityListeners.add(onVisibility);
-        return () => this.visibilityListeners.delete(onVisibility);
+        this.#cacheListeners.add(onCache);
+        return () => {
+          this.visibilityListeners.delete(onVisibility);
+          this.#cacheListeners.delete(onCache);
+        };
       },
     };
     const checks = this.pipe();
@@ -213,7 +243,8 @@ class Page {
     const way = await SharedDirectory.open(browser, {
       path,
       exists,
-      start: () => this.#start((started) => (member = started)),
+      start: (signal) => this.#start(signal, (started) => (member = started)),
+      releaseFiles: () => member?.release(),
       close: () => member?.terminate(),
     });
     // The model of the member reads only JSON.
@@ -231,16 +262,18 @@ class Page {
     });
   }
 
-  async #start(onMember) {
+  async #start(signal, onMember) {
     const { world } = this;
     if (world.disk.member?.page.locks === this.locks) world.violate('there are two owners');
     await this.pause(20 + world.random(50));
+    signal.throwIfAborted();
     if (world.failsStarts) throw new Error('no start');
     // The lock file, which only a page with other locks can meet.
     for (let waited = 0; world.disk.member; waited += 250) {
       if (world.disk.member.page.locks === this.locks) world.violate('there are two owners');
       if (waited === 2000) throw new Error('another tab has the files open');
       await this.pause(250);
+      signal.throwIfAborted();
     }
     const member = new Member(this, world.disk);
     onMember(member);
@@ -261,7 +294,10 @@ class Page {
           if (other === channel || other.name !== name) continue;
           if (!pipes.has(other))
             pipes.set(other, other.page.pipe(other.page.world.deliversToFrozen));
-          pipes.get(other)(() => channels.has(other) && other.onmessage({ data }));
+          if (other.page.isCached) continue;
+          pipes.get(other)(
+            () => channels.has(other) && !other.page.isCached && other.onmessage({ data }),
+          );
         }
       },
     };
@@ -278,19 +314,20 @@ class Page {
       return this.pause(this.world.delay()).then(() => callback(null));
     let grant;
     const release = () => {
-      this.#lockReleases.delete(release);
+      if (!this.#lockReleases.delete(release)) return;
       const index = queue.indexOf(grant);
       queue.splice(index, 1);
       if (index === 0) queue[0]?.();
     };
-    this.#lockReleases.add(release);
+    const lost = new Promise((_, reject) => this.#lockReleases.set(release, reject));
     try {
       await new Promise((resolve, reject) => {
+        lost.catch(reject);
         grant = () => this.after(this.world.delay(), resolve);
         signal?.addEventListener('abort', () => reject(signal.reason));
         if (queue.push(grant) === 1) grant();
       });
-      return await callback({ name });
+      return await Promise.race([callback({ name }), lost]);
     } finally {
       release();
     }
@@ -302,6 +339,7 @@ class Member {
   #disk;
   #inbox;
   #outbox;
+  #unread = [];
   /** The next revision of each watch's session. */
   #watches = new Map();
 
@@ -315,7 +353,14 @@ class Member {
   post(message) {
     // As in Chromium, a member on cleared storage takes puts, and blocks when it stops.
     const blocks = () => message.type === 'stop' && this.#disk !== this.page.world.disk;
-    this.#inbox(() => this.runs && !blocks() && this.#handle(message));
+    this.#unread.push(() => this.runs && !blocks() && this.#handle(message));
+    this.#inbox(() => this.#unread.shift()?.());
+  }
+
+  /** Handles all messages that were posted, and closes the files. */
+  release() {
+    for (const handle of this.#unread.splice(0)) handle();
+    this.terminate();
   }
 
   get runs() {

@@ -8,7 +8,7 @@
 //! ```
 
 use api::identity::ClusterId;
-use js_sys::{AsyncIterator, Function, Promise};
+use js_sys::{Array, AsyncIterator, Function, Promise};
 use leptos::prelude::window;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -61,6 +61,8 @@ pub(crate) async fn remove(cluster: &str) -> Result<(), String> {
 }
 
 async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<(), JsValue> {
+    // The script frees the quota of the files. It may not load offline, and they must go anyway.
+    let _ = script::call(script::RESTORE, "free", Array::of2(parent, &name.into()).into()).await;
     let options = FileSystemRemoveOptions::new();
     options.set_recursive(true);
     match JsFuture::from(parent.remove_entry_with_options(name, &options)).await {

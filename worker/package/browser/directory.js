@@ -4,17 +4,21 @@
 /// <reference lib="dom" />
 
 import { taking } from '../client/arguments.js';
+import { isKind } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { sleep } from '../client/pauses.js';
 import { REAL_TIME, nextTurn } from '../client/time.js';
 import { partsOf } from '../host/paths.js';
 import { directoryOf, namesIn } from './files.js';
 import { TAKEN } from './opfs.js';
+import { onPageCache } from './page-cache.js';
 import { wasmModule } from './parts.js';
+import { freeQuota } from './removal.js';
 import { PresenceLocks } from './sharing/presence-locks.js';
 import { ALL, acquire, frozenError, nameOf, openChannel } from './sharing/protocol.js';
 import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
 import { StandbyThread, Thread } from './threads.js';
+import { startThread } from './workers.js';
 
 /** @import { Platform } from '../host/open-store.js' */
 /** @import { OpenOptions } from '../index.js' */
@@ -24,6 +28,16 @@ const TICK_MS = 1000;
 const TIMEOUT_MS = SILENT_TICKS * TICK_MS;
 const RETRY_MS = 50;
 const MARKER = 'marker-';
+/** An empty file in a directory whose other files may already be emptied. */
+const DELETING = 'kvorum-deleting';
+
+/**
+ * The option `thread` of the last open in this page. Deletions need a Worker too, and take no
+ * options.
+ *
+ * @type {string | URL | undefined}
+ */
+let lastScript;
 
 /** @param {string} name */
 export const isMarker = (name) => name.startsWith(MARKER);
@@ -41,7 +55,7 @@ function thisBrowser() {
     isVisible: () => globalThis.document?.visibilityState === 'visible',
     isLeaving: () => isLeaving,
     isFrozen: () => isFrozen,
-    subscribe(onTick, onVisibility) {
+    subscribe(onTick, onVisibility, onCache) {
       // In a hidden tab, Chromium runs a timer that another timer has set only once a minute.
       const schedule = () => REAL_TIME.setTimeout(() => nextTurn(tick), TICK_MS);
       const tick = () => {
@@ -66,6 +80,7 @@ function thisBrowser() {
       // The application's own listeners may write, so these come first.
       for (const type of ['pagehide', 'pageshow'])
         globalThis.addEventListener(type, turn, { signal: over.signal, capture: true });
+      onPageCache(onCache, over.signal);
       return () => {
         REAL_TIME.clearTimeout(timer);
         over.abort();
@@ -87,6 +102,7 @@ export async function share(
   chooseMembers,
   start,
 ) {
+  lastScript = script;
   await checkStorage();
   const { names, exists } = await whileSettingUp(dir, async () => ({
     names: await chooseMembers(),
@@ -114,16 +130,22 @@ export async function share(
     exists,
     joining: join ? (joining ?? {}) : undefined,
     opensOffline: Boolean(join && offline),
-    async start() {
+    async start(signal) {
       await vacate();
       let index = 0;
+      const thread = () => {
+        signal.throwIfAborted();
+        return threadAt(index++ % names.length);
+      };
       try {
-        return await start(names, { module, thread: () => threadAt(index++ % names.length) });
+        return await start(names, { module, thread });
       } catch (error) {
         await vacate();
         throw error;
       }
     },
+    releaseFiles: () => threads.forEach((thread) => thread.releaseFiles(browser.isFrozen())),
+    onReturn: () => presences.scan(),
     close() {
       presences.close();
       for (const thread of threads) thread.fail('the directory is closed');
@@ -157,18 +179,41 @@ export async function restore(order, blob, script) {
 
 /** @type {typeof import('../index.js').deleteDirectory} */
 export const deleteDirectory = /* @__PURE__ */ taking('deleteDirectory', 1, async (dir) => {
-  const parts = typeof dir === 'string' ? partsOf(dir) : [];
-  const name = parts.pop();
-  if (!name) throw new TypeError("deleteDirectory needs the path of a directory, such as 'data'");
+  if (typeof dir !== 'string' || partsOf(dir).length === 0)
+    throw new TypeError("deleteDirectory needs the path of a directory, such as 'data'");
   await checkStorage();
   await whileSettingUp(dir, async () => {
     const directory = await directoryOf(dir, false).catch(ignoreMissing);
     if (!directory) return;
     await deleteInner(dir, directory);
-    const parent = await directoryOf(parts.join('/'));
-    await withoutClients(dir, () => remove(dir, parent, name));
+    await withoutClients(dir, async () => {
+      // A full disk must not prevent the deletion.
+      await directory.getFileHandle(DELETING, { create: true }).catch(() => {});
+      await removeDirectory(dir).catch(async (error) => {
+        if (isKind(error, 'TabFrozen')) await directory.removeEntry(DELETING).catch(() => {});
+        throw error;
+      });
+    });
   });
 });
+
+/** @param {string} dir */
+async function removeDirectory(dir) {
+  const parts = partsOf(dir);
+  const name = /** @type {string} */ (parts.pop());
+  await remove(dir, await directoryOf(parts.join('/')), name);
+}
+
+/**
+ * Completes a deletion whose tab has gone before its end.
+ *
+ * @param {string} dir
+ */
+async function recoverDeletion(dir) {
+  const directory = await directoryOf(dir, false).catch(() => undefined);
+  if (await directory?.getFileHandle(DELETING).catch(() => undefined))
+    await withoutClients(dir, () => removeDirectory(dir));
+}
 
 /**
  * Ends the clients of a directory in all tabs, and then does some work. The caller is setting it up.
@@ -267,7 +312,8 @@ async function watchMarker(dir) {
  * @param {string} dir
  * @param {() => Promise<T>} work
  */
-export const whileSettingUp = (dir, work) => whileLocked(dir, `setup-${nameOf(dir)}`, work);
+export const whileSettingUp = (dir, work) =>
+  whileLocked(dir, `setup-${nameOf(dir)}`, () => recoverDeletion(dir).then(work));
 
 /** @template T @param {string} dir @param {string} lock @param {() => Promise<T>} work */
 async function whileLocked(dir, lock, work) {
@@ -286,6 +332,7 @@ async function remove(dir, parent, name) {
   const until = REAL_TIME.now() + TIMEOUT_MS;
   while (REAL_TIME.now() < until) {
     try {
+      await freeQuota(parent, name, () => startThread(lastScript, () => {}));
       return await parent.removeEntry(name, { recursive: true }).catch(ignoreMissing);
     } catch (/** @type {any} */ error) {
       // The files of a closed tab stay open a little longer than its lock is held.

@@ -6,6 +6,7 @@
 // it asks again.
 
 import { FIRST_FILE, RESTORED_FILE as FIRST_STORE } from '../generated/constants.js';
+import { empty } from './removal.js';
 
 const OURS = /^((log|store)-\d+|reserve)$/;
 // A tab that has just closed frees its files within tens of milliseconds.
@@ -27,6 +28,11 @@ export async function holdsData(directory) {
   }
   return false;
 }
+
+let pendingOperations = 0;
+
+// Whether this thread is opening or removing a file.
+export const hasPendingOperations = () => pendingOperations > 0;
 
 export class OpfsFiles {
   closesHandles = true;
@@ -80,8 +86,10 @@ export class OpfsFiles {
   }
 
   remove(name) {
+    const handle = this.#handles.get(name);
+    if (handle) empty(handle);
     this.#names.delete(name);
-    this.#handles.get(name)?.close();
+    handle?.close();
     this.#handles.delete(name);
     this.#queue(name, () => this.#directory.removeEntry(name)).catch((error) => {
       // It is removed at the next start.
@@ -126,7 +134,9 @@ export class OpfsFiles {
   }
 
   #queue(name, work) {
-    const next = (this.#queues.get(name) ?? Promise.resolve()).catch(() => {}).then(work);
+    pendingOperations += 1;
+    const next = (this.#queues.get(name) ?? Promise.resolve()).catch(() => {}).then(work)
+      .finally(() => { pendingOperations -= 1; });
     this.#queues.set(name, next);
     return next;
   }

@@ -1,6 +1,7 @@
 // The Workers in which members run.
 
 import { batched, ports } from '../host/batch.js';
+import { RELEASED } from '../host/starts.js';
 import { startThread } from './workers.js';
 
 /** A Worker that can run one member after another. */
@@ -24,8 +25,9 @@ export class Thread {
     const worker = startThread(script, (reason) => this.fail(reason));
     worker.onmessage = ({ data }) => {
       for (const message of data) {
-        if (this.#awaited?.types.includes(message.type)) this.#awaited.resolve();
-        this.onmessage?.(message);
+        if (this.#awaited?.types.includes(message.type)) this.#endWait();
+        if (message.type === 'closing') this.#failWith(RELEASED);
+        else this.onmessage?.(message);
       }
     };
     this.#worker = worker;
@@ -50,20 +52,42 @@ export class Thread {
   }
 
   /**
+   * Makes the member sync the writes that it was sent, close its files and fail. The Worker does this
+   * in one event, which WebKit still runs before it suspends the Workers of a page.
+   *
+   * @param {boolean} isFrozen whether the page is, whose Workers may then get no further event
+   */
+  releaseFiles(isFrozen) {
+    // A start takes many events, and has no writes yet.
+    if (isFrozen || this.#awaited?.types.includes('started')) this.#failWith(RELEASED);
+    else this.#post({ type: 'release' });
+  }
+
+  /**
    * Terminates the Worker, and reports its member as failed.
    *
    * @param {string} reason
    */
   fail(reason) {
+    this.#failWith({ type: 'failed', reason });
+  }
+
+  /** @param {object} message */
+  #failWith(message) {
     if (this.isTerminated) return;
     this.#terminate();
-    this.onmessage?.({ type: 'failed', reason });
+    this.onmessage?.(message);
   }
 
   #terminate() {
     this.isTerminated = true;
     this.#worker.terminate();
+    this.#endWait();
+  }
+
+  #endWait() {
     this.#awaited?.resolve();
+    this.#awaited = undefined;
   }
 
   /** Is called when the member has ended, or is no longer needed. */

@@ -146,7 +146,7 @@ export class Cluster {
         this.#lose(member);
         member.end();
         if (this.#members.length === 0) this.onended?.(message.reason);
-        else console.warn(`kvorum: a member has stopped by itself, and the others go on: ${message.reason}`);
+        else if (!message.isExpected) console.warn(`kvorum: a member has stopped by itself, and the others go on: ${message.reason}`);
         break;
     }
   }

@@ -26,6 +26,8 @@ const ROOM_EVERY_MS = 5;
 // What found no room in a file is tried again after this long, as is a file that is not open yet.
 const NO_ROOM_MS = 200;
 const NOT_OPEN_MS = 20;
+// Bounds `syncNow` for a member that always has more to do.
+const LAST_STEPS = 1000;
 // After these the same socket would be closed again.
 const CLOSED_FOR_GOOD = new Set([
   CloseCode.Foreign, CloseCode.NameTaken, CloseCode.Reload, CloseCode.Rebound,
@@ -552,6 +554,16 @@ export class Host {
       this.#tick();
       this.#noteRest();
     });
+  }
+
+  // Runs the turns and syncs that are due in microtasks, for a thread that gets no further event.
+  async syncNow() {
+    for (let step = 0; step < LAST_STEPS && this.#member && !this.#held; step += 1) {
+      await undefined;
+      if (this.#due.turn) continue;
+      if (!this.#due.sync && !this.#due.tick) return;
+      this.#take(this.#due.sync ? 'sync' : 'tick');
+    }
   }
 
   #noteRest() {

@@ -1,7 +1,7 @@
 // One member, on this very thread. What is said to it and what it says are messages, so that it can
 // as well be on another one: see thread.js of each platform.
 //
-//   start, ask, cancel, hold, end, stop ──► member ──► started, leads, answer, stopped, failed
+//   start, ask, cancel, hold, end, stop, release ──► member ──► started, leads, answer, stopped, failed
 
 import { Contact } from './contact.js';
 import { Host } from './host.js';
@@ -9,6 +9,7 @@ import { instantiate } from '../generated/kvorum_worker.js';
 import { progressTeller } from './joining.js';
 import { LEAVE } from './leave.js';
 import { endHost, startHost } from './lifecycle.js';
+import { RELEASED } from './starts.js';
 import { Upkeep } from './upkeep.js';
 
 /**
@@ -90,6 +91,8 @@ export function member(openFiles, tell, openSidecar) {
       case 'start':
         start(message);
         break;
+      case 'release':
+        return host?.syncNow().then(() => host && end(RELEASED));
       case 'stop':
         if (host && givesUpPlace) host.leave();
         else if (host) host.finishArchive(() => end({ type: 'stopped' }));

@@ -9,6 +9,9 @@ import { Code, EtcdError } from '../client/error.js';
  * @property {((message: { type: string, reason?: string }) => void) | null} onmessage
  */
 
+/** What a member says that has released its files, because its page is being left. */
+export const RELEASED = { type: 'failed', reason: 'the page was left', isExpected: true };
+
 /**
  * The first member starts alone. So of several processes one gets all folders, and not each some.
  * @param {Member[]} members

@@ -33,6 +33,8 @@ export class PresenceLocks {
    */
   #known = new Set();
   #closed = new AbortController();
+  /** @type {Transport | undefined} */
+  #transport;
 
   /** @param {Pick<Browser, 'locks' | 'channel'>} browser @param {string} dir */
   constructor({ locks, channel }, dir) {
@@ -62,9 +64,14 @@ export class PresenceLocks {
    * @param {Transport} transport has this client's login
    */
   watch(transport) {
-    const scan = () => this.#scan(transport).catch(() => {});
-    this.#channel.onmessage = scan;
-    return scan();
+    this.#transport = transport;
+    this.#channel.onmessage = () => this.scan();
+    return this.scan();
+  }
+
+  /** Queues for the locks that are new, or for which WebKit has ended the wait of a cached page. */
+  async scan() {
+    if (this.#transport) await this.#scan(this.#transport).catch(() => {});
   }
 
   close() {

@@ -48,8 +48,9 @@ import { partsOf } from '../../host/paths.js';
  * @property {() => boolean} isVisible
  * @property {() => boolean} isLeaving true from `pagehide` until `pageshow`, which also call `onVisibility`
  * @property {() => boolean} isFrozen Chromium may deliver a channel's messages to a frozen page
- * @property {(onTick: () => void, onVisibility: () => void) => () => void} subscribe calls `onTick`
- *   each second, and returns the function that ends the calls
+ * @property {(onTick: () => void, onVisibility: () => void, onCache: (isCached: boolean) => void) => () => void} subscribe
+ *   calls `onTick` each second, and `onCache` when the page enters the back-forward cache or returns
+ *   from it. Returns the function that ends the calls
  */
 
 export const ALL = '*';

@@ -112,9 +112,9 @@ export class Requests {
   }
 
   /**
-   * Fails the requests that were sent to terms before this one.
+   * Fails the requests that were sent to any term but this one.
    *
-   * @param {string} term
+   * @param {string | undefined} term
    */
   failOtherTerms(term) {
     this.fail(({ owner }) => owner && owner.term !== term && routine(moved()));

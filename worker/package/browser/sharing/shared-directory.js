@@ -9,6 +9,9 @@
 // Only a visible tab queues for the lock. A hidden one may be frozen when its turn comes, so it only
 // takes a lock that is free. Nobody steals the lock. Timeouts count ticks instead of time, because this
 // tab may itself have been frozen.
+//
+// A page that enters the back-forward cache gives up its files and the lock at once. Its term stops when
+// the page returns.
 
 import { isKind } from '../../client/error-kinds.js';
 import { Code, EtcdError } from '../../client/error.js';
@@ -37,7 +40,10 @@ import { Term } from './term.js';
  * @typedef {object} Directory
  * @property {string} path
  * @property {() => Promise<boolean>} exists false for good once it is deleted, even if it is made again
- * @property {() => Promise<Members>} start leaves no member running if it fails
+ * @property {(signal: AbortSignal) => Promise<Members>} start leaves no member running if it fails, and
+ *   starts none once the signal has aborted
+ * @property {() => void} releaseFiles ends the members without a further task of this page
+ * @property {() => void} [onReturn] is called when the page returns from the back-forward cache
  * @property {{ signal?: AbortSignal }} [joining] set if the member joins, which may take any time
  * @property {boolean} [opensOffline] whether a member without its cluster is enough
  * @property {() => void} close ends the threads at once, and with them any members
@@ -77,6 +83,8 @@ export class SharedDirectory {
    * @type {AbortController | undefined}
    */
   #lockRequest;
+  /** Aborts when the page enters the back-forward cache, and is replaced when it returns. */
+  #visit = new AbortController();
   /**
    * The last term that is known to have this client's directory.
    *
@@ -154,6 +162,7 @@ export class SharedDirectory {
     const unsubscribe = browser.subscribe(
       () => this.#tick(),
       () => this.#changeVisibility(),
+      (isCached) => (isCached ? this.#enterCache() : this.#returnFromCache()),
     );
     this.#finished = new Promise((resolve) => (this.#finish = () => resolve(undefined))).then(
       () => {
@@ -162,8 +171,12 @@ export class SharedDirectory {
         directory.close();
       },
     );
-    // An owner that misses this lock sends probes instead.
-    browser.locks.request(this.#id, {}, () => this.#finished).catch(() => {});
+    this.#holdOwnLock();
+  }
+
+  /** An owner that misses this lock sends probes instead. */
+  #holdOwnLock() {
+    this.#browser.locks.request(this.#id, {}, () => this.#finished).catch(() => {});
   }
 
   // Protobuf lies in a shared buffer, which a channel would copy whole.
@@ -231,7 +244,10 @@ export class SharedDirectory {
   }
 
   get #ownerWithoutKnock() {
-    return this.state === 'following' && this.#browser.isLeaving() ? this.#lastOwner : undefined;
+    // A page that returns is visible before its `pageshow`.
+    const isReturning = this.#visit.signal.aborted && this.#browser.isVisible();
+    const isLeaving = this.#browser.isLeaving() && !isReturning;
+    return this.state === 'following' && isLeaving ? this.#lastOwner : undefined;
   }
 
   get #hasFailed() {
@@ -254,32 +270,44 @@ export class SharedDirectory {
 
   async #seekLock() {
     if (this.#lockRequest || this.#endError || this.#ticks < this.#pausedUntil) return;
-    if (this.#browser.isFrozen()) return;
+    const visit = this.#visit.signal;
+    if (this.#browser.isFrozen() || visit.aborted) return;
     const { signal } = (this.#lockRequest = new AbortController());
     const options = this.#browser.isVisible() ? { signal } : { ifAvailable: true };
+    /** @type {(() => Promise<unknown>) | undefined} */
     let release;
+    const unlock = async () => {
+      if (!release) return;
+      const released = release();
+      release = undefined;
+      await released;
+      this.#channel.post({ from: this.#id, to: ALL, notice: 'released' });
+    };
+    visit.addEventListener('abort', unlock);
     try {
       release = await acquire(this.#browser.locks, nameOf(this.#directory.path), options);
-      if (release && !this.#endError) await this.#own();
+      if (release && !this.#endError) await this.#own(visit);
     } catch (error) {
-      await this.#failStart(/** @type {Error} */ (error));
+      if (!visit.aborted) await this.#failStart(/** @type {Error} */ (error));
     }
-    if (release) {
-      await release();
-      this.#channel.post({ from: this.#id, to: ALL, notice: 'released' });
-    }
+    visit.removeEventListener('abort', unlock);
+    await unlock();
     this.#lockRequest = undefined;
     this.#follow();
   }
 
-  /** Runs one term. The caller holds the lock. */
-  async #own() {
+  /**
+   * Runs one term. The caller holds the lock, until `visit` aborts.
+   *
+   * @param {AbortSignal} visit
+   */
+  async #own(visit) {
     this.state = 'starting';
     this.#hasOwnerAnswered = false;
     this.#lastOwner = undefined;
     // A start would create a deleted directory again.
-    if (!(await this.#storage.now())) return;
-    const members = await this.#directory.start();
+    if (!(await this.#storage.now()) || visit.aborted) return;
+    const members = await this.#directory.start(visit);
     const term = new Term(this.#browser.newId(), members, {
       dir: this.#directory.path,
       locks: this.#browser.locks,
@@ -289,12 +317,12 @@ export class SharedDirectory {
     });
     const stopped = new Promise((resolve) => (this.#stopOwning = () => resolve(undefined)));
     members.onended = (reason) => {
-      if (!this.#endError)
+      if (!this.#endError && !visit.aborted)
         this.#browser.warn(`kvorum: the members of ${this.#directory.path} start again: ${reason}`);
       term.refuseRequests();
       this.#stopOwning();
     };
-    if (!(await this.#storage.now()) || this.#endError) return term.stop();
+    if (!(await this.#storage.now()) || this.#endError || visit.aborted) return term.stop();
 
     this.state = 'owning';
     this.#term = term;
@@ -366,6 +394,25 @@ export class SharedDirectory {
     this.#successor = undefined;
     this.#seekLock();
     if (this.#wantsMembers) this.#knock();
+  }
+
+  #enterCache() {
+    this.#visit.abort();
+    this.#lockRequest?.abort();
+    this.#term?.refuseRequests();
+    this.#directory.releaseFiles();
+    this.#stopOwning();
+  }
+
+  #returnFromCache() {
+    if (this.#visit.signal.aborted) this.#visit = new AbortController();
+    this.#holdOwnLock();
+    // The answers and events of other tabs may have been dropped meanwhile.
+    this.#lastOwner = undefined;
+    this.#requests.failOtherTerms(this.#term?.id);
+    this.#directory.onReturn?.();
+    this.#seekLock();
+    this.#knock();
   }
 
   #tick() {

@@ -15,7 +15,7 @@ const LOAD_MAX: usize = 1_240_000;
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, a page
 /// without a hub, or the previews of links. Or they are part of `browser.js` or `page.css`.
-const ON_DEMAND: [&str; 32] = [
+const ON_DEMAND: [&str; 33] = [
     "docs/",
     "lessons/",
     "assets/building.js",
@@ -40,6 +40,7 @@ const ON_DEMAND: [&str; 32] = [
     "host.js",
     "kvorum_worker.js",
     "offline",
+    "removal.js",
     "restore.js",
     "restorer.js",
     "resume.js",
