@@ -489,6 +489,9 @@ fn job_stat_name(job: &Job) -> Option<&'static str> {
 
 fn show_job(job: &Job) -> String {
     match job {
+        Job::Flush { generation, layer } if layer.erases() => {
+            format!("erase by {} rows in {generation}", layer.len())
+        }
         Job::Flush { generation, layer } => format!("move {} rows to {generation}", layer.len()),
         Job::Purge => "purge".into(),
         Job::Begin { generation, from } => format!("begin {generation} {from:?}").to_lowercase(),

@@ -24,6 +24,7 @@ use api::kv::KeyValue;
 
 use crate::base::{Damage, Purge, Summary};
 use crate::encode;
+use crate::erasure::Erasure;
 use crate::key_version::{KeyVersion, Revision};
 use crate::layer::Layer;
 use crate::lease_list::LeaseList;
@@ -67,8 +68,18 @@ pub struct FrozenLayer {
     pub(crate) leases: LeaseList,
     pub(crate) counts: Bytes,
     pub(crate) applied_state: Bytes,
-    /// Whether the flush begins the purge of `compact_revision`, by leaving out replaced versions.
-    pub(crate) purges: bool,
+    pub(crate) omits: Omits,
+}
+
+/// The compacted versions that a flush leaves out. With any, it begins their purge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Omits {
+    /// It writes all versions.
+    Nothing,
+    /// It leaves out those that a later version has replaced.
+    Replaced,
+    /// It also leaves out tombstones, and erases from the base the versions that they would hide.
+    Deleted,
 }
 
 impl FrozenLayer {
@@ -78,10 +89,16 @@ impl FrozenLayer {
         self.changes.len()
     }
 
-    /// Whether `self` and `other` share the same changes in memory.
+    /// Whether the flushes of `self` and `other` write the same changes in memory.
     #[must_use]
     pub fn shares_changes_with(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.changes, &other.changes)
+        Arc::ptr_eq(&self.changes, &other.changes) && self.omits == other.omits
+    }
+
+    /// Whether the flush erases deleted keys from the base.
+    #[must_use]
+    pub fn erases(&self) -> bool {
+        self.omits == Omits::Deleted
     }
 
     /// Whether the layer has no changes. Its flush then only replaces the summary of the base.
@@ -98,10 +115,11 @@ impl FrozenLayer {
     }
 
     /// The summary of the base after this layer is flushed, given its summary `before` the flush.
+    /// Only [`Flush::summary`] knows the bytes that are erased.
     #[must_use]
     pub fn summary(&self, before: &Summary) -> Summary {
         let mut purge = before.purge;
-        if self.purges {
+        if self.omits != Omits::Nothing {
             // An unfinished purge starts over, because it has kept versions for an older target.
             let from = if purge.next.is_some() { 0 } else { purge.target.max(0) };
             purge = Purge { target: self.compact_revision, next: Some(Revision::first(from)) };
@@ -119,15 +137,14 @@ impl FrozenLayer {
 
     /// The bytes of the rows that the flush writes.
     pub(crate) fn bytes(&self) -> u64 {
-        if self.purges {
-            self.changes.bytes_kept_at(self.compact_revision)
-        } else {
-            self.changes.bytes()
+        match self.omits {
+            Omits::Nothing => self.changes.bytes(),
+            omits => self.changes.bytes_kept(omits, self.compact_revision),
         }
     }
 
     fn omits(&self, key: &[u8], at: Revision) -> bool {
-        self.purges && self.changes.is_replaced(key, at, self.compact_revision)
+        self.changes.is_omitted(key, at, self.omits, self.compact_revision)
     }
 }
 
@@ -139,6 +156,8 @@ pub(crate) const STEP_BYTES: usize = 1024 * 1024;
 pub struct Flush {
     layer: FrozenLayer,
     rows_written: usize,
+    /// It precedes the rows and versions.
+    erasure: Erasure,
     /// The next version to write: a key, and the position in its list of versions; `None` after the
     /// last. Versions are written in the order of keys, so that the index is written sequentially.
     next_version: Option<(Bytes, usize)>,
@@ -149,7 +168,8 @@ impl Flush {
     #[must_use]
     pub fn new(layer: FrozenLayer) -> Self {
         let next_version = layer.changes.keys().next().map(|(key, _)| (key.clone(), 0));
-        Self { layer, rows_written: 0, next_version }
+        let erasure = if layer.erases() { Erasure::of(&layer) } else { Erasure::default() };
+        Self { layer, rows_written: 0, erasure, next_version }
     }
 
     /// The layer that is being flushed.
@@ -164,8 +184,25 @@ impl Flush {
         self.next_version.is_none()
     }
 
+    /// Whether all further steps have to share one transaction with the summary, because they
+    /// change what readers see.
+    #[must_use]
+    pub fn is_indivisible(&self) -> bool {
+        self.layer.erases() && !self.erasure.is_clearing()
+    }
+
+    /// The summary of the base once the flush is done, given its summary `before` the flush.
+    #[must_use]
+    pub fn summary(&self, before: &Summary) -> Summary {
+        let summary = self.layer.summary(before);
+        Summary { bytes: summary.bytes.saturating_sub(self.erasure.bytes), ..summary }
+    }
+
     /// Writes up to `limit` rows and versions.
     pub fn step(&mut self, writer: &mut impl BaseWriter, limit: usize) -> Result<()> {
+        if !self.erasure.is_done() {
+            return self.erasure.step(writer, &self.layer, limit);
+        }
         let mut remaining = limit - self.write_rows(writer, limit)?;
         if self.rows_written < self.layer.len() {
             return Ok(());

@@ -18,6 +18,10 @@ impl Budget {
         Self { keys: keys.max(1), bytes: BYTES }
     }
 
+    pub(crate) fn of_bytes(bytes: usize) -> Self {
+        Self { keys: usize::MAX, bytes }
+    }
+
     pub(crate) fn unlimited() -> Self {
         Self { keys: usize::MAX, bytes: usize::MAX }
     }

@@ -6,6 +6,7 @@ use std::ops::Bound;
 use api::Bytes;
 use api::kv::KeyValue;
 
+use crate::base_writer::Omits;
 use crate::encode;
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
@@ -15,6 +16,15 @@ const ROW_OVERHEAD: usize = 256;
 
 /// Rows up to this size share a page of the base. A larger one has its own, of a power of two.
 const SHARED_PAGE_BYTES: usize = 2048;
+
+/// The length of a key up to which [`ROW_OVERHEAD`] covers its copies in the indexes.
+const SHORT_KEY_BYTES: usize = 32;
+
+/// The bytes by which a key is longer than a short one. The base needs about four times as many,
+/// because it has the key in the row and in the index, in pages that may be half empty.
+pub(crate) fn long_key_bytes(key: &[u8]) -> usize {
+    key.len().saturating_sub(SHORT_KEY_BYTES)
+}
 
 /// The space that a key and a value of `bytes` take in memory or in the base, whichever is more.
 #[must_use]
@@ -57,15 +67,35 @@ impl Layer {
         self.bytes
     }
 
-    /// The bytes of the rows that are not [replaced](Self::is_replaced) up to revision `main`.
-    pub(crate) fn bytes_kept_at(&self, main: i64) -> u64 {
-        let kept = self.rows.iter().filter(|(at, row)| !self.is_replaced(&row.key, *at, main));
+    /// The bytes of the rows that a flush writes, if the store is compacted to `main`.
+    pub(crate) fn bytes_kept(&self, omits: Omits, main: i64) -> u64 {
+        let kept =
+            self.rows.iter().filter(|(at, row)| !self.is_omitted(&row.key, *at, omits, main));
         kept.map(|(_, row)| encode::row_bytes(row)).sum()
     }
 
-    /// Whether a key has a version after `at`, up to and including `main`.
-    pub(crate) fn is_replaced(&self, key: &[u8], at: Revision, main: i64) -> bool {
-        self.version(key, main).is_some_and(|newest| newest.at > at)
+    /// Whether a flush leaves out a version of a key, if the store is compacted to `main`.
+    pub(crate) fn is_omitted(&self, key: &[u8], at: Revision, omits: Omits, main: i64) -> bool {
+        let newest = || self.version(key, main).filter(|newest| newest.at >= at);
+        match omits {
+            Omits::Nothing => false,
+            Omits::Replaced => newest().is_some_and(|newest| newest.at > at),
+            Omits::Deleted => newest().is_some_and(|it| it.at > at || is_purgeable(it, main)),
+        }
+    }
+
+    /// Whether an [erasure](crate::erasure) removes a key from the base. That also pays off for a
+    /// very long key whose tombstone stays, because an inner page of the index would hold a whole
+    /// copy of the key between its two versions.
+    pub(crate) fn is_erasable(&self, key: &[u8], main: i64) -> bool {
+        self.version(key, main).is_some_and(|newest| {
+            is_purgeable(newest, main) || !newest.is_live() && key.len() > SHARED_PAGE_BYTES
+        })
+    }
+
+    /// Whether any key [is erasable](Self::is_erasable).
+    pub(crate) fn has_erasable(&self, main: i64) -> bool {
+        self.keys.keys().any(|key| self.is_erasable(key, main))
     }
 
     pub(crate) fn footprint(&self) -> usize {
@@ -197,5 +227,10 @@ fn newest(versions: &[KeyVersion], main: i64) -> Option<KeyVersion> {
 }
 
 fn footprint_of(row: &KeyValue) -> usize {
-    footprint(row.key.len() + row.value.len())
+    footprint(row.key.len() + row.value.len()) + 3 * long_key_bytes(&row.key)
+}
+
+/// Whether a version is a tombstone that no watch can reach after a compaction to `main`.
+fn is_purgeable(version: KeyVersion, main: i64) -> bool {
+    !version.is_live() && version.at.main < main
 }

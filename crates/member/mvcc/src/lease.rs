@@ -96,16 +96,27 @@ impl Store {
         after: &Bytes,
         budget: &mut Budget,
     ) -> Result<Option<(Bytes, bool)>> {
+        let Some(key) = self.next_in_lease_index(lease, after)? else { return Ok(None) };
+        let is_attached = self.is_attached(&key, lease, budget)?;
+        Ok(Some((key, is_attached)))
+    }
+
+    /// The first key after `after` that has a version with this lease.
+    pub(crate) fn next_in_lease_index(&self, lease: i64, after: &Bytes) -> Result<Option<Bytes>> {
         let from_base = match &self.base {
             Some(base) => base.attached(lease, after)?,
             None => None,
         };
         let from_layers = self.layers().filter_map(|layer| layer.attached(lease, after).cloned());
-        let Some(key) = from_layers.chain(from_base).min() else { return Ok(None) };
+        Ok(from_layers.chain(from_base).min())
+    }
+
+    /// Whether a key exists, and has this lease.
+    pub(crate) fn is_attached(&self, key: &[u8], lease: i64, budget: &mut Budget) -> Result<bool> {
         let row =
-            self.live_version(&key, self.revision)?.map(|version| self.row(version)).transpose()?;
+            self.live_version(key, self.revision)?.map(|version| self.row(version)).transpose()?;
         budget.spend(row.as_ref().map_or(0, |row| row.value.len()));
-        Ok(Some((key, row.is_some_and(|row| row.lease == lease))))
+        Ok(row.is_some_and(|row| row.lease == lease))
     }
 }
 

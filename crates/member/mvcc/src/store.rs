@@ -7,7 +7,7 @@ use api::kv::{KeyValue, ResponseHeader};
 use api::{Bytes, Error, Result};
 
 use crate::base::{FRESH_REVISION, NEVER_COMPACTED, SharedBase, Summary};
-use crate::base_writer::FrozenLayer;
+use crate::base_writer::{FrozenLayer, Omits};
 use crate::counts::Counts;
 use crate::dense_map::DenseMap;
 use crate::encode;
@@ -191,7 +191,7 @@ impl Store {
                 .with_keys(&self.lease_keys),
             counts: self.counts.encode(),
             applied_state,
-            purges: false,
+            omits: Omits::Nothing,
         };
         self.flushing = Some(layer.clone());
         debug_assert!(self.are_layers_in_order());
@@ -199,23 +199,35 @@ impl Store {
     }
 
     /// Like [`Self::freeze`], in place of a layer whose flush has found no space. The new layer has
-    /// all changes in memory, and its flush leaves out the compacted versions. So it needs no space
-    /// for values that were deleted meanwhile. `None` unless that flush would be smaller.
-    pub fn refreeze(&mut self, applied_state: Bytes) -> Option<FrozenLayer> {
-        let failed = self.flushing.as_ref().filter(|_| !self.has_incomplete_revision())?;
-        if failed.purges && failed.compact_revision == self.compact_revision {
+    /// all changes in memory, and its flush `omits` compacted versions. So it needs no space for
+    /// values that were deleted meanwhile. `None` unless that flush may need less space.
+    pub fn refreeze(&mut self, applied_state: Bytes, omits: Omits) -> Option<FrozenLayer> {
+        let failed = self.flushing.as_ref()?;
+        let possible = |layer: &Layer, main| match omits {
+            Omits::Deleted if !layer.has_erasable(main) => Omits::Replaced,
+            omits => omits,
+        };
+        let is_same = failed.compact_revision == self.compact_revision;
+        if failed.omits != Omits::Nothing && (is_same || self.has_incomplete_revision()) {
+            let omits = possible(&failed.changes, failed.compact_revision);
+            let layer = (omits != failed.omits).then(|| FrozenLayer { omits, ..failed.clone() })?;
+            return Some(self.flushing.insert(layer).clone());
+        }
+        if self.has_incomplete_revision() {
             return None;
         }
         let mut all = Layer::clone(&failed.changes);
         for (at, row) in self.recent.rows(Revision::first(0)) {
             all.push(KeyVersion::of(*at, row), row.clone());
         }
-        if all.bytes_kept_at(self.compact_revision) >= failed.bytes() {
+        let omits = possible(&all, self.compact_revision);
+        // The more keys an erasure removes, the fewer pages it rewrites, whatever else it writes.
+        let erases = omits == Omits::Deleted || failed.erases();
+        if !erases && all.bytes_kept(omits, self.compact_revision) >= failed.bytes() {
             return None;
         }
         (self.recent, self.flushing) = (all, None);
-        self.flushing =
-            self.freeze(applied_state).map(|layer| FrozenLayer { purges: true, ..layer });
+        self.flushing = self.freeze(applied_state).map(|layer| FrozenLayer { omits, ..layer });
         self.flushing.clone()
     }
 

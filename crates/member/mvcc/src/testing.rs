@@ -9,7 +9,7 @@ use api::kv::{KeyValue, TxnRequest, TxnResponse};
 use api::session::Response;
 
 use crate::base::{Base, Damage, Items, Summary};
-use crate::base_writer::{BaseWriter, Flush, FrozenLayer, purge};
+use crate::base_writer::{BaseWriter, Flush, FrozenLayer, Omits, purge};
 use crate::key_range::KeyRange;
 use crate::key_version::{KeyVersion, Revision};
 use crate::store::Store;
@@ -50,19 +50,18 @@ impl MemWorker {
     }
 
     /// Freezes all changes in memory again, as after a flush that has found no space.
-    pub fn refreeze(&mut self, store: &mut Store) {
-        self.layer = store.refreeze(Bytes::new()).or(self.layer.take());
+    pub fn refreeze(&mut self, store: &mut Store, omits: Omits) {
+        self.layer = store.refreeze(Bytes::new(), omits).or(self.layer.take());
     }
 
     /// Flushes the frozen changes, in steps of `slice` rows and versions.
     pub fn flush(&mut self, store: &mut Store, slice: usize) {
         if let Some(layer) = self.layer.take() {
-            let summary = layer.summary(&self.base.summary);
             let mut flush = Flush::new(layer);
             while !flush.is_done() {
                 flush.step(&mut self.base, slice).expect("an in-memory base cannot fail");
             }
-            self.base.summary = summary;
+            self.base.summary = flush.summary(&self.base.summary);
             store.replace_base(Arc::new(self.base.clone()));
         }
     }

@@ -468,23 +468,35 @@ where
         mut change: Change,
         to_next: bool,
     ) -> Outcome<Progress> {
-        let rows = self.step_rows();
+        let erases = flush.layer().erases();
+        // Smaller steps would not make the transactions of an erasure smaller.
+        let rows = if erases { self.options.step_rows } else { self.step_rows() };
         let done = flush.is_done();
-        if !done && change.changes() < FLUSH_FACTOR * self.options.job_steps * rows {
+        if !done && (erases || change.changes() < FLUSH_FACTOR * self.options.job_steps * rows) {
+            let was_indivisible = flush.is_indivisible();
             let written = change.writer(|writer| flush.step(writer, rows));
             if to_next && written.is_err() {
                 return self.copy_failed(written);
             }
             written?;
-            return Ok(self.continue_with(Work::Flush { flush, change, to_next }));
+            // The rows of failed flushes go by a commit of their own, so a retry has their pages.
+            if flush.is_indivisible() == was_indivisible || change.changes() == 0 {
+                return Ok(self.continue_with(Work::Flush { flush, change, to_next }));
+            }
         }
+        // An erasure frees pages as a purge does, so it may take the last ones too.
+        let takes_all = erases && self.reserve.is_exhausted();
         let store = self.target(to_next)?;
-        let summary = flush.layer().summary(&store.summary);
+        let summary = flush.summary(&store.summary);
         // Store the summary only with a layer's last transaction, so that readers never see a
         // half-flushed layer. A copy gets its summary in `finish`.
         let is_last = done && !to_next;
         change.set_flushed(flush.layer());
-        let committed = change.commit(Some(&summary).filter(|_| is_last), is_last);
+        let last_summary = Some(&summary).filter(|_| is_last);
+        let committed = match takes_all && !(done && flush.layer().has_values()) {
+            true => change.commit_leaving(0, last_summary, is_last),
+            false => change.commit(last_summary, is_last),
+        };
         if to_next && committed.is_err() {
             return self.copy_failed(committed);
         }

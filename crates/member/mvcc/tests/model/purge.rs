@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use api::Bytes;
 use api::kv::{DeleteRangeRequest, PutRequest};
+use mvcc::base_writer::Omits;
 use mvcc::testing::MemWorker;
 use mvcc::{Revision, Store};
 use proptest::prelude::*;
@@ -85,7 +86,8 @@ proptest! {
     fn a_layer_that_is_frozen_again_leaves_what_a_purge_would(
         parts in [writes(), writes(), writes()], back in 0..10_i64, limit in 1..50_usize,
     ) {
-        let [usual, refrozen] = [false, true].map(|refreezes| {
+        let kinds = [Omits::Nothing, Omits::Replaced, Omits::Deleted];
+        let [usual, refrozen, erased] = kinds.map(|omits| {
             let mut store = Store::new();
             let mut worker = MemWorker::default();
             for (number, part) in parts.iter().enumerate() {
@@ -95,14 +97,14 @@ proptest! {
                 if number == 0 {
                     worker.flush(&mut store, limit);
                     worker.purge(&mut store, limit);
-                } else if refreezes {
-                    worker.refreeze(&mut store);
+                } else if omits != Omits::Nothing {
+                    worker.refreeze(&mut store, omits);
                 }
             }
             worker.flush_and_purge(&mut store);
             (changes(&store), store.bytes())
         });
-        assert_eq!(usual, refrozen);
+        assert_eq!((&usual, &usual), (&refrozen, &erased));
     }
 
     #[test]

@@ -5,6 +5,7 @@ use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, Reque
 use api::lease::LeaseGrantRequest;
 use api::limits::TXN_OPS;
 use api::session::Response;
+use mvcc::base_writer::Omits;
 use mvcc::model::Model;
 use mvcc::testing::{MemWorker, read_txn, write_in_slices};
 use mvcc::{Budget, HashCursor, LeaseKeysCursor, RangeCursor, Store, TxnCursor, WriteTxn, check};
@@ -28,7 +29,7 @@ enum Action {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BaseOp {
     Freeze,
-    Refreeze,
+    Refreeze(Omits),
     Flush(usize),
     Purge(usize),
 }
@@ -37,7 +38,7 @@ impl BaseOp {
     pub(crate) fn apply(self, worker: &mut MemWorker, store: &mut Store) {
         match self {
             Self::Freeze => worker.freeze(store),
-            Self::Refreeze => worker.refreeze(store),
+            Self::Refreeze(omits) => worker.refreeze(store, omits),
             Self::Flush(slice) => worker.flush(store, slice),
             Self::Purge(slice) => drop(worker.purge(store, slice)),
         }
@@ -47,7 +48,8 @@ impl BaseOp {
 pub(crate) fn base_op() -> impl Strategy<Value = BaseOp> {
     prop_oneof![
         Just(BaseOp::Freeze),
-        Just(BaseOp::Refreeze),
+        Just(BaseOp::Refreeze(Omits::Replaced)),
+        Just(BaseOp::Refreeze(Omits::Deleted)),
         (1..9_usize).prop_map(BaseOp::Flush),
         (1..9_usize).prop_map(BaseOp::Purge),
     ]

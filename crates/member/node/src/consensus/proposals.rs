@@ -242,6 +242,13 @@ impl Proposals {
         (!may_overtake).then_some((sequence, &proposal.command))
     }
 
+    /// The first unsent writes that need no space, as far as their deadline is not after this one.
+    pub(crate) fn unsent_until(&self, deadline: Time) -> impl Iterator<Item = (u64, &[u8])> {
+        let writes = self.unsent[0].iter().filter_map(|at| Some((*at, self.waiting.get(at)?)));
+        let due = writes.take_while(move |(_, write)| write.deadline <= deadline);
+        due.filter(|(_, write)| write.sent_in.is_none()).map(|(at, write)| (at, &*write.command))
+    }
+
     /// The next write, if it is a change of members.
     pub(crate) fn next_change(&mut self) -> Option<(u64, Vec<u8>)> {
         let (sequence, _) = self.next_unsent(false)?;

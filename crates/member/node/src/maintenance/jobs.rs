@@ -7,6 +7,7 @@ use api::maintenance::DefragmentResponse;
 use api::session::Response;
 use api::{Error, Result};
 use mvcc::base::SharedBase;
+use mvcc::base_writer::Omits;
 use mvcc::job::{Job, Source};
 use prost::Message;
 use raft::eraftpb::ConfState;
@@ -53,6 +54,9 @@ pub(crate) const RETRY_MS: u64 = 1000;
 /// How long a physical compaction waits for an archive that is not known to fail.
 pub(crate) const ARCHIVE_WAIT_MS: u64 = 30_000;
 
+/// The pairs of retries of a stuck flush after which it first tries an erasure again.
+const ERASURE_PAIRS: u64 = 4;
+
 /// The delay before a failed copy is retried.
 const COPY_RETRY_MS: u64 = 60_000;
 
@@ -71,6 +75,8 @@ pub(crate) struct StoreScheduler {
     pub(crate) flushed_conf: ConfState,
     /// A flush that ran out of disk space, and is to be retried.
     pub(crate) pending_flush: Option<Job>,
+    /// The compact revision at the last retry of a stuck flush, and the earlier retries with it.
+    pub(crate) stuck_retries: Option<(i64, u64)>,
     /// The number of purges (deletions of compacted revisions) since the node started.
     pub(crate) purges: u64,
     /// The time until which purges are postponed, because a client reads the history.
@@ -116,6 +122,19 @@ impl StoreScheduler {
     /// the same time.
     pub(crate) fn next_generation(&self) -> u64 {
         self.flush_generation() + 1
+    }
+
+    /// Counts a retry of a stuck flush, and returns what it leaves out. An erasure fails if it
+    /// leaves rows in too many pages, and tombstones may fit only in many retries. So an erasure is
+    /// tried twice after each compaction, and then at growing intervals.
+    pub(crate) fn retry_stuck_flush(&mut self, compact_revision: i64) -> Omits {
+        let earlier = self.stuck_retries.filter(|(revision, _)| *revision == compact_revision);
+        let retries = earlier.map_or(0, |(_, retries)| retries + 1);
+        self.stuck_retries = Some((compact_revision, retries));
+        let pairs = retries / 2;
+        let is_due = pairs == 0 || pairs >= ERASURE_PAIRS && pairs.is_power_of_two();
+        // A copy in progress would bring the erased keys back.
+        if is_due && self.next == Next::None { Omits::Deleted } else { Omits::Replaced }
     }
 
     /// Drops the pending flush and ends all reads of the history, because a snapshot has replaced

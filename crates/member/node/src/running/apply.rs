@@ -239,6 +239,12 @@ impl Applier<'_> {
                 self.state.alarms.raise_for_disk(alarm.member_id);
                 Work::Done(Ok(Response::Nothing))
             }
+            Request::Compact(compact)
+                if is_privileged && compact.revision == store.revision() + 1 =>
+            {
+                store.compact_all();
+                Work::Done(Ok(Response::Nothing))
+            }
             _ if is_privileged => self.begin_allowed(request),
             Request::Authenticate(login) => Work::Done(self.log_in(position.index, login)),
             request if request.changes_members() => {

@@ -72,7 +72,7 @@ impl Jobs<'_> {
         let job = match self.scheduler.next {
             _ if self.scheduler.in_progress.is_some() => None,
             Next::Recorded { .. } => self.choose_job(),
-            _ if self.state.applied > self.scheduler.flushed.index => self.freeze(Store::freeze),
+            _ if self.state.applied > self.scheduler.flushed.index => self.freeze(&Store::freeze),
             _ => None,
         };
         self.begin(job);
@@ -158,20 +158,25 @@ impl Jobs<'_> {
         if self.scheduler.pending_flush.is_some() {
             let due = self.local.now() >= self.scheduler.flush_retry_at;
             let job = self.scheduler.pending_flush.take_if(|_| due)?;
-            let smaller =
-                self.space.disk.is_stuck().then(|| self.freeze(Store::refreeze)).flatten();
+            let smaller = self.space.disk.is_stuck().then(|| self.refreeze()).flatten();
             return smaller.or(Some((JobKind::Flush, job)));
         }
         if self.state.applied < self.scheduler.compaction_index.min(self.raft.last_index()) {
             return None;
         }
-        self.is_flush_due().then(|| self.freeze(Store::freeze)).flatten()
+        self.is_flush_due().then(|| self.freeze(&Store::freeze)).flatten()
+    }
+
+    /// A flush that may need less space than the stuck one.
+    fn refreeze(&mut self) -> Option<(JobKind, Job)> {
+        let omits = self.scheduler.retry_stuck_flush(self.state.store.compact_revision());
+        self.freeze(&|store, applied_state| store.refreeze(applied_state, omits))
     }
 
     /// The flush of all changes in memory.
     fn freeze(
         &mut self,
-        freeze: fn(&mut Store, Bytes) -> Option<FrozenLayer>,
+        freeze: &dyn Fn(&mut Store, Bytes) -> Option<FrozenLayer>,
     ) -> Option<(JobKind, Job)> {
         let term = self.raft.term_of(self.state.applied)?;
         let applied = LogPosition { index: self.state.applied, term };
@@ -287,7 +292,9 @@ impl Jobs<'_> {
     pub(super) fn handle_done(&mut self, kind: JobKind, done: Done) {
         if kind == JobKind::Flush {
             self.scheduler.recovery_at = self.local.now() + RETRY_MS;
-            self.scheduler.has_freed = false;
+            if std::mem::take(&mut self.scheduler.has_freed) {
+                self.space.disarming.record_purge();
+            }
         }
         match (kind, done) {
             (JobKind::Flush, Done::Base(base)) => self.handle_flushed(base),
@@ -295,6 +302,9 @@ impl Jobs<'_> {
                 self.scheduler.purges += 1;
                 if base.summary().purge.next.is_none() {
                     self.space.reclaimable = <_>::default();
+                }
+                if !base.summary().needs_purge() {
+                    self.space.disarming.record_purge();
                 }
                 let is_short = base.room().is_some() || self.space.disk.is_log_low();
                 self.scheduler.has_freed = is_short && !base.summary().needs_purge();
@@ -360,8 +370,7 @@ impl Jobs<'_> {
             // The changes stay in memory until the flush succeeds.
             JobKind::Flush => {
                 self.scheduler.pending_flush = self.retry_flush_job();
-                let has_values = self.state.store.flushing().is_some_and(FrozenLayer::has_values);
-                self.space.disk.fail_flush(has_values);
+                self.space.disk.fail_flush();
                 if self.state.store.base().is_some() {
                     self.cut_log();
                 }
@@ -401,7 +410,9 @@ impl Jobs<'_> {
         self.scheduler.purge_turns =
             (2 * rows).div_ceil(self.local.config.limits.flush_rows.max(1)).max(1);
         let purged = self.state.store.base().map_or(-1, |old| old.summary().purge.target);
-        let has_purged = base.summary().purge.target != purged;
+        let has_purged = base.summary().purge.target != purged
+            || self.state.store.flushing().is_some_and(FrozenLayer::erases);
+        self.scheduler.stuck_retries = None;
         self.use_base(base);
         if has_purged {
             self.scheduler.purges += 1;

@@ -103,7 +103,12 @@ impl Proposer<'_> {
         let admits =
             if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };
         match admits {
-            Admit::Later => return None,
+            Admit::Later if needs_space => return None,
+            Admit::Later => return self.refuse_waiting_deletion(),
+            Admit::Never if !needs_space && is_deletion(command) => {
+                self.answer_declined(sequence, deletions::too_long());
+                return Some(0);
+            }
             Admit::Never => {
                 self.answer_no_space(sequence);
                 return Some(0);
@@ -117,6 +122,21 @@ impl Proposer<'_> {
         }
         self.waiting.proposals.sent(sequence, term, self.local.now());
         Some(bytes)
+    }
+
+    /// Refuses a deletion that has waited for a full disk, before it times out. Returns `None` if
+    /// there is none.
+    fn refuse_waiting_deletion(&mut self) -> Option<usize> {
+        let Self { local, state, waiting, space, .. } = self;
+        if !space.disk.is_low() && state.store.room().is_none() {
+            return None;
+        }
+        let deadline = local.request_deadline().minus(deletions::WAIT_MS);
+        let mut overdue = waiting.proposals.unsent_until(deadline);
+        let (sequence, _) = overdue.find(|(_, command)| is_deletion(command))?;
+        drop(overdue);
+        self.answer_declined(sequence, deletions::too_early());
+        Some(0)
     }
 
     /// Proposes or rejects a membership change from a client of this member. Returns its size, or
@@ -333,6 +353,14 @@ impl Proposer<'_> {
         let Self { local, state, raft, comparison, .. } = self;
         Reconfigurer { local, state, raft, comparison }.check_change(command)
     }
+}
+
+/// Whether a command may delete keys, and puts none.
+fn is_deletion(command: &[u8]) -> bool {
+    Command::decode(command).is_ok_and(|Command { request, .. }| {
+        matches!(request, Request::DeleteRange(_) | Request::Txn(_) | Request::LeaseRevoke(_))
+            && !needs_space(&request)
+    })
 }
 
 /// Proposes to revoke the leases that have expired, if this member leads and does not sleep.

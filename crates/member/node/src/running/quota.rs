@@ -32,6 +32,10 @@ const RESERVE_MAX_BYTES: u64 = 64 * 1024 * 1024;
 /// The keys of leases whose permissions are checked for a write into the reserve.
 const RESERVE_LEASE_KEYS: usize = 1024;
 
+/// A full store keeps the tombstones of its newest revision only up to this size, unless even
+/// fewer keep a flush stuck.
+const KEPT_TOMBSTONE_BYTES: u64 = 64 * 1024;
+
 /// The bytes of the quota that a write needs.
 pub(super) fn write_bytes(request: &Request) -> u64 {
     check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES
@@ -50,13 +54,16 @@ fn has_room(local: &Local, state: &Replicated) -> bool {
     state.store.bytes() + wanted.clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
 }
 
-/// Whether the largest request still fits, or a quarter of a smaller quota is free.
+/// Whether the store takes writes, and has room for any.
 pub(super) fn fits_any_write(local: &Local, state: &Replicated, space: &Space) -> bool {
+    quota_fits_any_write(local, state) && !state.alarms.has(AlarmType::NoSpace) && !space.is_short()
+}
+
+/// Whether the largest request still fits, or a quarter of a smaller quota is free.
+fn quota_fits_any_write(local: &Local, state: &Replicated) -> bool {
     let limits = local.config.limits;
     let margin = (limits.quota_bytes / 4).min(limits.requests.bytes as u64);
     state.store.bytes() + margin <= limits.quota_bytes
-        && !state.alarms.has(AlarmType::NoSpace)
-        && !space.is_short()
 }
 
 fn yields(local: &Local) -> bool {
@@ -103,6 +110,27 @@ pub(super) fn early_compaction(
     let revision = newest - (newest - oldest) / 2;
     (is_due && newest > oldest && !is_compacting(state))
         .then(|| CompactionRequest { revision, physical: false }.into())
+}
+
+/// The compaction beyond the newest revision, if all history is compacted, and the tombstones of
+/// that revision keep the store full. No put would follow to make them obsolete.
+pub(super) fn final_compaction(
+    local: &Local,
+    state: &Replicated,
+    space: &Space,
+) -> Option<Request> {
+    let Replicated { store, alarms, .. } = state;
+    let quota = local.config.limits.quota_bytes;
+    let is_full = space.disk.lacks_room()
+        || alarms.has(AlarmType::NoSpace) && !quota_fits_any_write(local, state);
+    let is_held = !yields(local) && local.policies.retention.is_some_and(|it| it.kept_from > 0);
+    let kept_bytes =
+        if space.disk.is_long_stuck() { 1 } else { KEPT_TOMBSTONE_BYTES.min(quota / ROOM_DIVISOR) };
+    let is_due = store.compact_revision() == store.revision()
+        && (space.disk.is_stuck() || is_full && !is_compacting(state))
+        && !is_held
+        && store.ends_with_tombstones(kept_bytes);
+    is_due.then(|| CompactionRequest { revision: store.revision() + 1, physical: false }.into())
 }
 
 impl Writer<'_> {

@@ -52,10 +52,14 @@ impl Running {
         let due = schedule.compaction(local, state).filter(|(at, _)| *at <= now);
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
-            .or_else(|| quota::early_compaction(local, state, &self.space, wants_room));
+            .or_else(|| quota::early_compaction(local, state, &self.space, wants_room))
+            .or_else(|| quota::final_compaction(local, state, &self.space));
         if compaction.is_some() && self.space.disk.lacks_room() {
             self.raft.admission().pass_flush();
             self.scheduler.compaction_index = self.raft.last_index() + 1;
+        }
+        if compaction.is_some() && self.space.disk.is_stuck() {
+            self.raft.admission().pass_flush();
         }
         for request in compaction.into_iter().chain(self.disarmament(local, state)) {
             self.propose_due(local, request);

@@ -145,8 +145,8 @@ impl Disk<'_> {
         let min_peer_free_bytes = self.space.peers.free_bytes(&self.state.members, is_up);
         // Deletions must not wait for a flush that needs them.
         let is_stuck = self.space.disk.is_stuck()
-            && (self.space.disk.needs_deletions(store.recent_size().rows)
-                || self.local.policies.has_operator())
+            && (self.local.policies.has_operator()
+                || self.space.disk.needs_deletions(store.recent_tombstone_bytes()))
             && !self.space.is_left_behind(me, &self.state.members);
         // An entry's footprint may be twice its size.
         let bytes = store.unflushed_bytes() + 2 * self.raft.log().bytes_after(self.state.applied);

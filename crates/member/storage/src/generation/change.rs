@@ -107,6 +107,11 @@ impl Change {
     pub(crate) fn set_flushed(&mut self, layer: &FrozenLayer) {
         self.leaves_room = self.is_small && layer.has_values();
         self.admitted_bytes = if self.leaves_room { self.file_state.reserved() } else { 0 };
+        if layer.erases() {
+            // A removal needs ballast only to record the page that it frees, in about 10 bytes.
+            let pages = self.file_state.length() as usize / PAGE_BYTES;
+            self.changes = (self.changes / 3).min(pages / 5);
+        }
     }
 
     /// Makes the changes visible, with a new summary if there is one. After a durable commit they
@@ -323,17 +328,17 @@ impl BaseWriter for ChangeWriter<'_> {
     }
 
     fn remove_row(&mut self, at: Revision) -> Result<Option<Bytes>, Damage> {
-        *self.changes += 1;
         let key = row_key(at);
         let Some(sealed) = self.rows.remove(key.as_slice()).map_err(to_damage)? else {
             return Ok(None);
         };
+        *self.changes += 1;
         Ok(Some(open_row(&key, sealed.value())?.1))
     }
 
     fn remove_version(&mut self, key: &[u8], at: Revision) -> Result<(), Damage> {
-        *self.changes += 1;
-        self.versions.remove(version_key(key, at).as_slice()).map_err(to_damage)?;
+        let removed = self.versions.remove(version_key(key, at).as_slice()).map_err(to_damage)?;
+        *self.changes += usize::from(removed.is_some());
         Ok(())
     }
 

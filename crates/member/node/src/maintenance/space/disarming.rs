@@ -33,7 +33,8 @@ pub(crate) struct Disarming {
     has_space_since: Option<Time>,
     attempts: usize,
     attempted_at: Time,
-    /// The compacted revision when the alarm was last raised or disarmed; `None` after a start.
+    /// The compacted revision when the alarm was last raised or disarmed; `None` after a start or
+    /// a purge.
     compact_revision: Option<i64>,
     /// The time since which this leader has seen alarms that their members cannot disarm.
     orphaned_at: Option<Time>,
@@ -46,6 +47,11 @@ impl Disarming {
             self.attempts = 0;
         }
         self.compact_revision = Some(compact_revision);
+    }
+
+    /// Records that a purge has made room. The alarm may have been raised after its compaction.
+    pub(crate) fn record_purge(&mut self) {
+        self.compact_revision = None;
     }
 
     /// Records whether the alarm is raised for the disk although the disk has room.

@@ -15,10 +15,10 @@ use crate::maintenance::snapshots::SpaceCheck;
 /// How long a disk counts as full after it had no space for a snapshot.
 const SNAPSHOT_FULL_MS: u64 = 3000;
 
-/// The number of keys that may be deleted even if the store has no reserve.
-pub(crate) const DELETED_KEYS_MIN: i64 = 2000;
+/// The space for tombstones even if the store has no reserve: that of 2,000 short keys.
+pub(crate) const DELETED_BYTES_MIN: u64 = 2000 * mvcc::TOMBSTONE_BYTES;
 
-/// The failures of a stuck flush of values after which no deletion waits for it.
+/// The failures of a stuck flush after which no deletion waits for it.
 const FLUSH_TRIES: u64 = 12;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,8 +29,8 @@ pub(crate) enum LogSpace {
     Low(u64),
 }
 
-/// The outcome of the last jobs on the store's file. The numbers count the failed flushes of
-/// values in a row, which a deletion would make smaller.
+/// The outcome of the last jobs on the store's file. The numbers count the failed flushes in a
+/// row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum StoreFile {
     #[default]
@@ -88,11 +88,15 @@ impl DiskCondition {
         matches!(self.store, StoreFile::Stuck(_))
     }
 
-    /// Whether a stuck flush needs further deletions, beyond the `rows` that wait for it. Many
-    /// tombstones at once might not fit, so they are the last resort.
-    pub(crate) fn needs_deletions(&self, rows: usize) -> bool {
-        let tries = if rows < DELETED_KEYS_MIN as usize { 0 } else { FLUSH_TRIES };
-        matches!(self.store, StoreFile::Stuck(failures) if failures > tries)
+    /// Whether a stuck flush needs further deletions, beyond the tombstones of `bytes` that wait
+    /// for it. Many at once might not fit, so they are the last resort.
+    pub(crate) fn needs_deletions(&self, bytes: u64) -> bool {
+        self.is_stuck() && bytes < DELETED_BYTES_MIN || self.is_long_stuck()
+    }
+
+    /// Whether a flush has failed so often that further retries will hardly help.
+    pub(crate) fn is_long_stuck(&self) -> bool {
+        matches!(self.store, StoreFile::Stuck(failures) if failures > FLUSH_TRIES)
     }
 
     /// The disk space that a snapshot needs, while this member lacks it.
@@ -104,11 +108,10 @@ impl DiskCondition {
         self.missing_room = room.map_or(0, |room| self.wanted_room.max(1).saturating_sub(room));
     }
 
-    pub(crate) fn fail_flush(&mut self, has_values: bool) {
-        let failure = u64::from(has_values);
+    pub(crate) fn fail_flush(&mut self) {
         self.store = match self.store {
-            StoreFile::Writable => StoreFile::Full(failure),
-            StoreFile::Full(count) | StoreFile::Stuck(count) => StoreFile::Stuck(count + failure),
+            StoreFile::Writable => StoreFile::Full(1),
+            StoreFile::Full(count) | StoreFile::Stuck(count) => StoreFile::Stuck(count + 1),
         };
     }
 
@@ -149,11 +152,11 @@ mod tests {
     #[test]
     fn a_second_failure_makes_a_flush_stuck_until_it_succeeds() {
         let mut disk = DiskCondition::default();
-        disk.fail_flush(true);
+        disk.fail_flush();
         assert!(disk.is_low() && !disk.is_stuck());
-        disk.fail_flush(true);
+        disk.fail_flush();
         disk.finish_job(true);
-        assert!(disk.is_stuck() && disk.needs_deletions(0) && !disk.needs_deletions(5000));
+        assert!(disk.is_stuck() && disk.needs_deletions(0) && !disk.needs_deletions(1 << 20));
         disk.finish_job(false);
         assert!(!disk.is_low());
     }

@@ -38,15 +38,15 @@ pub(crate) struct Space {
     pub(crate) reclaimable: mvcc::Reclaimable,
     /// Whether that count goes on in the next turn.
     pub(crate) is_counting: bool,
-    pub(crate) tombstones: Tombstones,
+    pub(crate) deleted: Deleted,
 }
 
 /// The deletions that this member has admitted since the last compaction, while a disk is full.
 #[derive(Debug, Default)]
-pub(crate) struct Tombstones {
+pub(crate) struct Deleted {
     pub(crate) compact_revision: i64,
-    /// The number of their keys.
-    pub(crate) count: i64,
+    /// The space that their tombstones take.
+    pub(crate) bytes: u64,
 }
 
 impl Space {
