@@ -14,6 +14,7 @@
 
 #![cfg(feature = "testing")]
 
+pub mod alarm;
 mod backup;
 pub mod class;
 pub mod clock;

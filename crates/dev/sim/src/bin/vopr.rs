@@ -69,6 +69,9 @@ const GUEST_WRITES_MUTANT: &str = "guest-writes:";
 /// The beginning of the names of the mutants that only a removed guest brings to light.
 const REMOVAL_MUTANT: &str = "removal:";
 
+/// The beginning of the names of the mutants that break a rule of the disk alarm.
+const ALARM_MUTANT: &str = "alarm:";
+
 /// The kind of simulation.
 #[derive(Clone, Copy)]
 enum Simulator {
@@ -81,6 +84,7 @@ enum Simulator {
     Class,
     GuestWrites,
     Removal,
+    Alarm,
 }
 
 impl Simulator {
@@ -93,6 +97,7 @@ impl Simulator {
             Self::Class => sim::class::simulate(seed, show),
             Self::GuestWrites => sim::guest_writes::simulate(seed, show),
             Self::Removal => sim::removal::simulate(seed, show),
+            Self::Alarm => sim::alarm::simulate(seed),
             Self::Impostors => sim::impostors::simulate(seed, show),
         }
     }
@@ -140,6 +145,7 @@ fn main() -> ExitCode {
                 name if name.starts_with(CLASS_MUTANT) => Simulator::Class,
                 name if name.starts_with(GUEST_WRITES_MUTANT) => Simulator::GuestWrites,
                 name if name.starts_with(REMOVAL_MUTANT) => Simulator::Removal,
+                name if name.starts_with(ALARM_MUTANT) => Simulator::Alarm,
                 _ => simulator,
             };
             let by = by.last().copied();
@@ -173,6 +179,7 @@ fn run_one(seed: u64, simulator: Simulator) -> ExitCode {
         Simulator::Upkeep => (simulator.simulate(seed, &[Kind::Job, Kind::Role]), " --upkeep"),
         Simulator::Class => (simulator.simulate(seed, &KINDS), " --class"),
         Simulator::Removal => (simulator.simulate(seed, &[Kind::Role]), " --removal"),
+        Simulator::Alarm => (simulator.simulate(seed, &[]), ""),
         Simulator::GuestWrites => {
             (simulator.simulate(seed, &[Kind::Forward, Kind::Reply, Kind::Role]), " --guest-writes")
         }

@@ -30,7 +30,7 @@ impl Run {
         self.perhaps_crash()?;
         if self.random.in_1000(500) {
             let end = self.stored.keys().nth(self.stored.len() / 2).cloned();
-            end.map_or(Ok(()), |end| self.delete_before(end))?;
+            end.map_or(Ok(()), |end| self.delete_in_steps(&end, usize::MAX))?;
             self.pass(5000);
         }
         self.cluster.fill_disk(NAME, 1000 * MB);

@@ -1,20 +1,21 @@
-//! Simulates the upkeep of a member, with the settings of real hosts and values of real
+//! Simulates the upkeep of a member, with the settings of real hosts, and keys and values of real
 //! sizes. A deletion must succeed in a full store, the store must then take writes again, no
 //! acknowledged value may be lost, and rewrites must not grow the files without bounds. Nobody
 //! disarms an alarm.
 
 mod crowded;
+mod deleter;
 mod plan;
 mod stranded;
 
 use std::collections::BTreeMap;
 
-use api::kv::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
+use api::kv::{PutRequest, RangeRequest};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
 use api::{Bytes, Error};
 use storage::Crash;
 
-use self::plan::{Host, MB, Plan, Story};
+use self::plan::{Deleter, Host, MB, Plan, SHORT_KEYS, Story};
 use crate::cluster::{Cluster, Links, Settings};
 use crate::random::Random;
 use crate::trace::Kind;
@@ -32,10 +33,6 @@ const STUCK_REFUSALS: usize = 30;
 /// store that was full may then have room only for small values.
 const THIN_BYTES: u64 = 20 * MB;
 const SMALL_VALUE_BYTES: u64 = 100_000;
-
-/// How long a client retries a deletion. It waits for the purge after the last one, which takes
-/// very small steps on a full disk.
-const DELETION_MS: u64 = 60_000;
 
 const REWRITES: u64 = 150;
 
@@ -127,10 +124,10 @@ impl Run {
         let end = self.stored.keys().nth(self.stored.len() - kept).cloned().unwrap_or("l".into());
         // A full disk limits the keys that may be deleted between two compactions.
         let step = if self.plan.values.1 < 500 { self.random.between(300, 1500) } else { 1500 };
-        let ends =
-            self.stored.keys().step_by(step as usize).skip(1).filter(|key| **key < end).cloned();
-        for range_end in Vec::from_iter(ends.chain([end.clone()])) {
-            self.delete_before(range_end)?;
+        match self.plan.deleter {
+            Deleter::Expiry => self.await_expiry()?,
+            Deleter::Whole => self.delete_in_steps(&end, usize::MAX)?,
+            Deleter::Ranges | Deleter::Txn => self.delete_in_steps(&end, step as usize)?,
         }
         self.perhaps_crash()?;
         if self.plan.space < THIN_BYTES {
@@ -143,33 +140,6 @@ impl Run {
         }
         self.perhaps_crash()?;
         self.check_values()
-    }
-
-    fn delete_before(&mut self, range_end: Bytes) -> Result<(), String> {
-        self.stored = self.stored.split_off(&range_end);
-        let delete = DeleteRangeRequest { key: "k".into(), range_end, prev_kv: false };
-        let until = self.cluster.now() + DELETION_MS;
-        let mut answer = self.ask(delete.clone().into())?;
-        while self.cluster.now() < until {
-            match answer {
-                Err(Error::Timeout) => {}
-                // A server refuses more tombstones until it has flushed the last compaction.
-                Err(Error::Invalid(_)) if self.plan.host == Host::Server => self.pass(PAUSE_MS),
-                _ => break,
-            }
-            answer = self.ask(delete.clone().into())?;
-        }
-        let revision = match answer {
-            Ok(Response::DeleteRange(deleted)) => deleted.header.revision,
-            other => return Err(format!("a deletion fails: {other:?}")),
-        };
-        self.remark("deleted");
-        if !self.plan.needs_compaction() {
-            self.pass(10);
-            return Ok(());
-        }
-        let compacted = self.ask(CompactionRequest { revision, physical: false }.into())?;
-        compacted.map(drop).map_err(|error| format!("a compaction fails: {error}"))
     }
 
     fn rewrite(&mut self) -> Result<(), String> {
@@ -200,12 +170,13 @@ impl Run {
 
     /// Lets each writer put a value. Returns whether any was acknowledged.
     fn write(&mut self, key_of: fn(u64) -> u64) -> Result<bool, String> {
+        let Some(lease) = self.next_lease()? else { return Ok(false) };
         let mut sent = Vec::new();
         for _ in 0..self.plan.writers {
-            let key = Bytes::from(format!("k{:08}", key_of(self.last_id)));
+            let key = self.key(key_of(self.last_id));
             let bytes = self.random.between(self.plan.values.0, self.plan.values.1) as usize;
-            let put =
-                PutRequest { key: key.clone(), value: vec![7; bytes].into(), ..<_>::default() };
+            let value = vec![7; bytes].into();
+            let put = PutRequest { key: key.clone(), value, lease, ..<_>::default() };
             sent.push((self.send(put.into()), key, bytes));
         }
         let mut is_written = false;
@@ -222,6 +193,16 @@ impl Run {
         Ok(is_written)
     }
 
+    fn key(&mut self, id: u64) -> Bytes {
+        // The factor and the modulus are coprime, so the keys stay distinct.
+        let id = if self.plan.is_scattered { id * 61_803_399 % 100_000_000 } else { id };
+        let mut key = format!("k{id:08}").into_bytes();
+        if self.plan.keys != SHORT_KEYS {
+            key.resize(self.random.between(self.plan.keys.0, self.plan.keys.1) as usize, b'q');
+        }
+        key.into()
+    }
+
     fn check_values(&mut self) -> Result<(), String> {
         for (key, bytes) in self.stored.clone() {
             let read = self.ask(RangeRequest { key: key.clone(), ..<_>::default() }.into())?;
@@ -230,11 +211,21 @@ impl Run {
                 return Err(format!("the value of {key:?} is lost"));
             }
         }
-        let (key, range_end) = ("k".into(), "l".into());
-        match self.ask(RangeRequest { key, range_end, keys_only: true, ..<_>::default() }.into())? {
-            Ok(Response::Range(all)) if all.kvs.len() == self.stored.len() => Ok(()),
-            _ => Err("the store has keys that were deleted or refused".into()),
+        // An answer of all long keys would exceed the memory of a store on Cloudflare.
+        let limit = (MB / self.plan.keys.1).cast_signed();
+        let (mut key, mut count) = (Bytes::from("k"), 0);
+        loop {
+            let range_end = "l".into();
+            let page = RangeRequest { key, range_end, limit, keys_only: true, ..<_>::default() };
+            let Ok(Response::Range(page)) = self.ask(page.into())? else { break };
+            count += page.kvs.len();
+            match page.kvs.last().filter(|_| page.more) {
+                Some(last) => key = [&last.key[..], &[0]].concat().into(),
+                None if count == self.stored.len() => return Ok(()),
+                None => break,
+            }
         }
+        Err("the store has keys that were deleted or refused".into())
     }
 
     fn ask(&mut self, request: Request) -> Result<api::Result<Response>, String> {

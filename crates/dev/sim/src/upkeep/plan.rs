@@ -33,7 +33,24 @@ pub(super) enum Story {
     Stranded,
 }
 
-/// Any 12 seeds in a row have all hosts and stories.
+/// How keys are deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Deleter {
+    /// By ranges of up to 1,500 keys.
+    Ranges,
+    /// By one range, or else by smaller ones.
+    Whole,
+    /// By transactions that name each key.
+    Txn,
+    /// By the end of their leases.
+    Expiry,
+}
+
+/// The length of the keys in most seeds.
+pub(super) const SHORT_KEYS: (u64, u64) = (9, 9);
+
+/// Any 12 seeds in a row have all hosts and stories. Of five runs of 24 seeds, the second and the
+/// last have keys of other lengths, and other ways to delete them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
     pub(super) host: Host,
@@ -44,6 +61,11 @@ pub(super) struct Plan {
     pub(super) rounds_up: bool,
     /// The least and the most bytes of a value.
     pub(super) values: (u64, u64),
+    /// The least and the most bytes of a key.
+    pub(super) keys: (u64, u64),
+    /// Whether the order of the keys differs from that of their revisions.
+    pub(super) is_scattered: bool,
+    pub(super) deleter: Deleter,
     pub(super) writers: usize,
     pub(super) step_ms: u64,
     pub(super) crashes: bool,
@@ -71,6 +93,9 @@ impl Plan {
             space: space * MB,
             rounds_up: seed % 4 == 3,
             values: (pick(&[largest, largest, 0]), largest),
+            keys: SHORT_KEYS,
+            is_scattered: false,
+            deleter: Deleter::Ranges,
             writers: pick(&[1, 3, 15]) as usize,
             step_ms: pick(&[1, 5, 30]),
             crashes: random.in_1000(400),
@@ -78,6 +103,7 @@ impl Plan {
             compacts_when_full: random.in_1000(500),
         };
         match seed % 24 {
+            kind if kind != 20 && matches!(seed / 24 % 5, 1 | 4) => plan.with_keys(&mut random),
             // The tombstones of very small values take nearly as much room as those free.
             15 | 18 => {
                 Self { space: 20 * MB, values: (300, 300), writers: 120, step_ms: 1, ..plan }
@@ -87,6 +113,36 @@ impl Plan {
                 Self { story: Story::Stranded, space, values: (MB, MB), writers: 1, ..plan }
             }
             _ => plan,
+        }
+    }
+
+    /// A plan whose keys take most of the space.
+    fn with_keys(self, random: &mut Random) -> Self {
+        let story = if self.story == Story::Thin { Story::Thin } else { Story::Empty };
+        let longest = random.pick(&[100, 300, 1000, 1000, 2100, 5000, MB]).unwrap_or_default();
+        // Many keys would take long.
+        let space = self.space.min(match self.host {
+            Host::Cloudflare if longest < 2000 => 5 * MB,
+            Host::Browser if longest < 2000 => 20 * MB,
+            Host::Server if longest >= 2000 => 70 * MB,
+            _ => 40 * MB,
+        });
+        let longest = longest.clamp(space / 40_000, space / 40);
+        let deleters = [Deleter::Ranges, Deleter::Whole, Deleter::Txn, Deleter::Expiry];
+        let deleter = match random.pick(&deleters).unwrap_or(Deleter::Whole) {
+            Deleter::Txn if longest > 10_000 => Deleter::Whole,
+            deleter => deleter,
+        };
+        Self {
+            story: if deleter == Deleter::Expiry { Story::Empty } else { story },
+            space,
+            values: (0, random.pick(&[10, 10, longest.min(5000)]).unwrap_or_default()),
+            keys: (random.pick(&[1, longest]).unwrap_or_default(), longest),
+            is_scattered: random.in_1000(400),
+            deleter,
+            writers: (50_000 / longest).clamp(1, 100) as usize,
+            step_ms: self.step_ms.min(5),
+            ..self
         }
     }
 
