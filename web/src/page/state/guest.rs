@@ -47,12 +47,16 @@ impl Page {
     /// guest's directory, unless this removal or an earlier one says to keep it.
     pub(crate) fn handle_halt_of_guest(self, member: &str, reason: &str) {
         let Some(kind) = ErrorKind::of(reason).filter(|kind| kind.is_removal()) else { return };
-        if self.own_guest().as_deref() != Some(member) || self.was_removed(member) {
+        if self.own_guest().as_deref() != Some(member) {
             return;
         }
         let (cluster, member) = (self.address().cluster, member.to_owned());
         storage::set_local(&removal_item(&cluster), &member);
+        let kept_item = format!("kvorum/{cluster}/kept");
         if kind != ErrorKind::MemberRemoved {
+            return storage::set_local(&kept_item, &member);
+        }
+        if storage::get_local(&kept_item).as_ref() == Some(&member) {
             return;
         }
         self.hosting.invitation_keys.update_value(|keys| drop(keys.remove(&member)));
