@@ -1,8 +1,8 @@
 // Files are emptied before they are removed, so that Chromium counts the quota correctly.
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 
+import { usageAfterRestart } from '../lib/restart.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Site } from './tabs/browsers.mjs';
 
@@ -42,14 +42,7 @@ for (const [what, code] of [
     async (stage) => {
       const site = await start(stage);
       await site.tabWith(open() + FILL + code);
-      // Chromium may count anew after a kill.
-      const ended = once(site.browser.child, 'exit');
-      site.send('Browser.close').catch(() => {});
-      await ended;
-      await site.browser.kill();
-      await site.browser.start();
-      const tab = await site.openTab();
-      const usage = await tab.run('return (await navigator.storage.estimate()).usage');
+      const usage = await usageAfterRestart(site.browser, '/blank.html');
       assert.ok(usage < 1e8, `${usage} bytes`);
     },
     { long: true, chromium: 'only Chromium miscounts' },
