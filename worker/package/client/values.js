@@ -32,7 +32,8 @@ function refuseLosses(value, field) {
   }
   if (Array.isArray(value)) value.forEach(refuseLosses);
   else if (typeof value === 'object' && value) {
-    if (value.constructor !== Object || value.then) refuseLoss(value, field);
+    if (value.constructor !== Object || value.then || Symbol.iterator in value)
+      refuseLoss(value, field);
     for (const key of Object.keys(value)) refuseLosses(value[key], key);
   } else if (typeof value === 'number' && !Number.isFinite(value)) refuseLoss(value, field);
 }
