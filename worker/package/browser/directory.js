@@ -10,13 +10,14 @@ import { sleep } from '../client/pauses.js';
 import { REAL_TIME, nextTurn } from '../client/time.js';
 import { partsOf } from '../host/paths.js';
 import { directoryOf, namesIn } from './files.js';
+import { TICK_MS, TIMEOUT_MS, checkLocks, whileLocked } from './locks.js';
 import { TAKEN } from './opfs.js';
 import { onPageCache } from './page-cache.js';
 import { wasmModule } from './parts.js';
 import { freeQuota } from './removal.js';
 import { PresenceLocks } from './sharing/presence-locks.js';
-import { ALL, acquire, frozenError, nameOf, openChannel } from './sharing/protocol.js';
-import { SILENT_TICKS, SharedDirectory } from './sharing/shared-directory.js';
+import { ALL, frozenError, nameOf, openChannel } from './sharing/protocol.js';
+import { SharedDirectory } from './sharing/shared-directory.js';
 import { StandbyThread, Thread } from './threads.js';
 import { startThread } from './workers.js';
 
@@ -24,8 +25,6 @@ import { startThread } from './workers.js';
 /** @import { OpenOptions } from '../index.js' */
 /** @import { Browser } from './sharing/protocol.js' */
 
-const TICK_MS = 1000;
-const TIMEOUT_MS = SILENT_TICKS * TICK_MS;
 const RETRY_MS = 50;
 const MARKER = 'marker-';
 /** An empty file in a directory whose other files may already be emptied. */
@@ -204,15 +203,32 @@ async function removeDirectory(dir) {
   await remove(dir, await directoryOf(parts.join('/')), name);
 }
 
+/** @param {string} dir */
+async function isBeingDeleted(dir) {
+  const directory = await directoryOf(dir, false).catch(() => undefined);
+  return Boolean(await directory?.getFileHandle(DELETING).catch(() => undefined));
+}
+
 /**
  * Completes a deletion whose tab has gone before its end.
  *
  * @param {string} dir
  */
 async function recoverDeletion(dir) {
-  const directory = await directoryOf(dir, false).catch(() => undefined);
-  if (await directory?.getFileHandle(DELETING).catch(() => undefined))
-    await withoutClients(dir, () => removeDirectory(dir));
+  if (!(await isBeingDeleted(dir))) return;
+  const directory = await directoryOf(dir, false);
+  // The deletion has removed all markers, so a tab of 0.6.0 has made this one, and stored new data.
+  if (await containsMarker(directory)) await directory.removeEntry(DELETING);
+  else await withoutClients(dir, () => removeDirectory(dir));
+}
+
+/** @param {FileSystemDirectoryHandle} directory @returns {Promise<boolean>} at any depth */
+async function containsMarker(directory) {
+  for (const name of await namesIn(directory)) {
+    const inner = await directory.getDirectoryHandle(name).catch(() => undefined);
+    if (inner ? await containsMarker(inner) : isMarker(name)) return true;
+  }
+  return false;
 }
 
 /**
@@ -224,12 +240,17 @@ async function recoverDeletion(dir) {
 export async function withoutClients(dir, work) {
   const directory = await directoryOf(dir, false);
   // Without their marker, all clients end, and the owner releases the lock.
-  for (const marker of (await namesIn(directory)).filter(isMarker))
+  for (const marker of (await namesIn(directory)).filter(isMarker)) {
+    checkLocks();
     await directory.removeEntry(marker);
+  }
   const channel = openChannel(thisBrowser(), dir, () => {});
   channel.post({ from: ALL, to: ALL, notice: 'released' });
   channel.close();
-  await whileLocked(dir, nameOf(dir), work);
+  await whileLocked(dir, nameOf(dir), async () => {
+    checkLocks();
+    await work();
+  });
 }
 
 /**
@@ -311,17 +332,16 @@ async function watchMarker(dir) {
  * @template T
  * @param {string} dir
  * @param {() => Promise<T>} work
+ * @returns {Promise<T>}
  */
-export const whileSettingUp = (dir, work) =>
-  whileLocked(dir, `setup-${nameOf(dir)}`, () => recoverDeletion(dir).then(work));
-
-/** @template T @param {string} dir @param {string} lock @param {() => Promise<T>} work */
-async function whileLocked(dir, lock, work) {
-  const release = await acquire(navigator.locks, lock, {
-    signal: AbortSignal.timeout(TIMEOUT_MS),
-  });
-  if (!release) throw frozenError(dir, true);
-  return work().finally(release);
+export async function whileSettingUp(dir, work) {
+  // The unfinished deletion of an outer directory would later take this one with it.
+  const parts = partsOf(dir);
+  for (let count = 1; count < parts.length; count += 1) {
+    const outer = parts.slice(0, count).join('/');
+    if (await isBeingDeleted(outer)) await whileSettingUp(outer, async () => {});
+  }
+  return whileLocked(dir, `setup-${nameOf(dir)}`, () => recoverDeletion(dir).then(work));
 }
 
 /** @param {string} dir @param {string} name */
@@ -332,7 +352,11 @@ async function remove(dir, parent, name) {
   const until = REAL_TIME.now() + TIMEOUT_MS;
   while (REAL_TIME.now() < until) {
     try {
-      await freeQuota(parent, name, () => startThread(lastScript, () => {}));
+      await freeQuota(parent, name, () => {
+        checkLocks();
+        return startThread(lastScript, () => {});
+      });
+      checkLocks();
       return await parent.removeEntry(name, { recursive: true }).catch(ignoreMissing);
     } catch (/** @type {any} */ error) {
       // The files of a closed tab stay open a little longer than its lock is held.

@@ -75,12 +75,19 @@ export async function answerRemoval({ parent, name }) {
  */
 async function inWorker(entry, startWorker) {
   const worker = startWorker();
+  const over = new AbortController();
   return new Promise((resolve, reject) => {
     AbortSignal.timeout(WORKER_MS).onabort = reject;
+    // In the back-forward cache, the Worker would keep the files open, and remove them much later.
+    const leave = (/** @type {PageTransitionEvent} */ event) => event.persisted && reject(event);
+    addEventListener('pagehide', leave, { signal: over.signal });
     worker.addEventListener('error', reject);
     worker.onmessage = ({ data }) => resolve(data);
     worker.postMessage({ type: 'remove', ...entry });
-  }).finally(() => worker.terminate());
+  }).finally(() => {
+    over.abort();
+    worker.terminate();
+  });
 }
 
 /**
