@@ -12,6 +12,7 @@ use crate::root;
 /// The modules, the lowest first.
 const LAYERS: &[&str] = &[
     "fuzz_harness",
+    "directories",
     "file_modes",
     "files",
     "flags",
