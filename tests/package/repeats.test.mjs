@@ -141,3 +141,20 @@ test("with Node's own fetch, a swap that never finds its process runs at any", a
   t.after(() => etcd.close().finally(() => members.close().closeAllConnections()));
   assert.equal((await etcd.txn(PUTS_K)).succeeded, false);
 });
+
+test('a swap leaves a connection that a load balancer keeps with another process', async (t) => {
+  t.after(asRuntime('Bun/1.3.11'));
+  const members = createServer(async (request, response) => {
+    const wanted = (await json(request)).kvorum_request.split(',')[3];
+    // The process 2 has answered the question, on a connection that is busy since then.
+    const process = wanted === '0' ? 2 : request.socket.process;
+    const isRun = wanted === `${process}`;
+    response.end(JSON.stringify(isRun ? { header: {} } : { kvorum_process: process }));
+  });
+  let connections = 0;
+  members.on('connection', (socket) => (socket.process = ++connections > 3 ? 2 : 1));
+  await once(members.listen(0, '127.0.0.1'), 'listening');
+  const etcd = kvorum.connect(`http://127.0.0.1:${members.address().port}`);
+  t.after(() => etcd.close().finally(() => members.close().closeAllConnections()));
+  assert.equal((await etcd.txn(PUTS_K)).succeeded, false);
+});

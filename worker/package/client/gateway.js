@@ -79,7 +79,7 @@ export class Gateway {
   /** `token` is a user's, as etcd gave it. */
   async call(path, request, signal, token) {
     const send = (either) => {
-      const post = (message, member) => this.#call(path, message, either, token, member);
+      const post = (message, route) => this.#call(path, message, either, token, route);
       return isSwap(path, request) ? this.#swaps.send(request, post, this.#fetch) : post(request);
     };
     if (!this.#watchdog || !isRepeatable(path)) return this.#whileOpen(signal, send);
@@ -93,9 +93,9 @@ export class Gateway {
     return withSignals([signal, this.#open.signal], work);
   }
 
-  async #call(path, request, signal, token, member) {
+  async #call(path, request, signal, token, route) {
     const [server] = this.#urls;
-    const response = await this.#post(path, request, signal, token, member);
+    const response = await this.#post(path, request, signal, token, route);
     const text = await response.text().catch((error) => {
       throw this.#lost(server, error, signal);
     });
@@ -173,9 +173,10 @@ export class Gateway {
     return PROTOCOL.test(tokens[0]) ? ['Bearer', tokens[0]] : undefined;
   }
 
-  #headersWith(token, member) {
+  #headersWith(token, route) {
     const headers = new Headers(this.#headers);
-    if (member) headers.set('Kvorum-Member', member);
+    if (route?.member) headers.set('Kvorum-Member', route.member);
+    if (route?.closes) headers.set('Connection', 'close');
     if (this.#token !== undefined) headers.set('Authorization', `Bearer ${this.#token}`);
     // Where a proxy wants the usual header for itself, etcd takes the token by another name.
     if (token !== undefined) {
@@ -184,7 +185,7 @@ export class Gateway {
     return headers;
   }
 
-  async #post(path, request, signal, token, member) {
+  async #post(path, request, signal, token, route) {
     const [server] = this.#urls;
     // As a method of another object a platform's own refuses to work.
     const fetch = this.#fetch ?? globalThis.fetch;
@@ -192,7 +193,7 @@ export class Gateway {
     try {
       response = await fetch(server + path, {
         method: 'POST',
-        headers: this.#headersWith(token, member),
+        headers: this.#headersWith(token, route),
         body: bodyOf(path, request),
         signal,
         // A page that closes revokes the leases of its presences.

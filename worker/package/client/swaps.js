@@ -15,7 +15,8 @@ import { newId } from './request-id.js';
 
 /**
  * @typedef {{ kvorum_process: number, member?: string }} Process `member` is its name on Cloudflare
- * @typedef {(request: object, member?: string) => Promise<any>} Post
+ * @typedef {{ member?: string, closes: boolean }} Route `closes` ends the connection afterwards
+ * @typedef {(request: object, route?: Route) => Promise<any>} Post
  */
 
 /** For this long, further swaps are bound to a process without asking for it again. */
@@ -25,6 +26,12 @@ const KNOWN_MS = 1000;
  * many times in a row by one swap in 17,000.
  */
 const BOUND_ATTEMPTS = 24;
+/**
+ * A balancer of TCP keeps each connection with one member, and a runtime would use the same one for
+ * all attempts. So those after this many close it. Browsers drop the header that asks for that:
+ * https://fetch.spec.whatwg.org/#forbidden-request-header
+ */
+const KEEP_ALIVE_ATTEMPTS = 3;
 const ELSEWHERE = 'kvorum: this request has reached another member or process than the one before';
 
 /**
@@ -84,7 +91,7 @@ export class Swaps {
     let refusals = 0;
     try {
       for (; refusals < BOUND_ATTEMPTS; refusals += 1) {
-        const answer = await post(bound, member);
+        const answer = await post(bound, { member, closes: refusals >= KEEP_ALIVE_ATTEMPTS });
         if (!answer.kvorum_process) return answer;
         this.#process = undefined;
       }
