@@ -1,11 +1,13 @@
 // The value of `live()` is current, or undefined. hooks.test.mjs has the frameworks' bindings.
 
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { until } from '../lib/until.mjs';
-import { kvorum } from './installed.mjs';
+import { kvorum, project } from './installed.mjs';
 
 /** The ways in which the updates of a view stop. */
 const ENDS = {
@@ -105,3 +107,18 @@ scene(
     assert.deepEqual((await Promise.all([ask('await/later'), ask('put/later')]))[0], 'later');
   },
 );
+
+scene('a binding tells a range without keys from one that it has not read', async (stage) => {
+  await project.write('binding.js', "export * from 'kvorum/svelte';");
+  const { live, UNREAD } = await import(pathToFileURL(join(project.dir, 'binding.js')));
+  const etcd = await kvorum.open();
+  stage.ends({ end: () => etcd.close() });
+  const initial = [{ key: 'first', value: 'v' }];
+  live(etcd, 'first', { initial });
+  const shown = [];
+  stage.ends({ end: live(etcd, 'missing', { initial }).subscribe((kvs) => shown.push(kvs)) });
+  await until('the read', () => shown.length === 2);
+  assert.deepEqual(shown, [[], []]);
+  assert.equal(shown[0], UNREAD);
+  assert.notEqual(shown[1], UNREAD);
+});

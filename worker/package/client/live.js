@@ -487,6 +487,8 @@ export class Live {
     this.#floor = kvs.length === this.#capacity ? this.#entries[0].key : undefined;
     this.#revision = revision;
     this.#state = 'current';
+    // A range without keys gets a list of its own, because this one says that nothing was read.
+    if (this.#value === NO_KEYS) this.#value = undefined;
     this.#publish();
   }
 
