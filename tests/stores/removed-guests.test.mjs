@@ -55,8 +55,9 @@ for (const [relay, begin] of Object.entries(RELAYS)) {
   const play = async (stage) => {
     const cluster = await begin(stage);
     const open = (name, link) => kvorum.open({ name, dir: join(stage.dir, name), join: link });
+    let lastLink;
     const visit = async (name) => {
-      const etcd = await open(name, cluster.link);
+      const etcd = await open(name, async () => (lastLink = await cluster.link()));
       await until('a put', () => etcd.put(name, 'v')).finally(() => etcd.close());
     };
     const whileDown = async (work) => {
@@ -91,6 +92,7 @@ for (const [relay, begin] of Object.entries(RELAYS)) {
     // The Worker treats a guest whose removal it has forgotten like this one.
     const unknown = join(stage.dir, 'unknown');
     const folders = async () => (await readdir(unknown)).filter((it) => /^unknown/.test(it)).sort();
+    await assert.rejects(open('unknown', lastLink), { kind: 'RemovalUnverified' });
     await visit('unknown');
     assert.deepEqual(await folders(), ['unknown', 'unknown~2', 'unknown~kept']);
     await visit('unknown');

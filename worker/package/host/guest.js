@@ -275,6 +275,7 @@ export class Guest {
       if (!(await this.#directory?.isOfRemovedMember())) return await this.#run(address, joining);
     } catch (error) {
       if (!isRemoval(error) || !this.#mayRejoinAfter(error)) throw error;
+      if (isKind(error, 'RemovalUnverified') && !(await this.#canReturn())) throw error;
     }
     if (!(await this.#canReturn())) throw errorOfEnded(REMOVED);
     await this.#directory?.wipe();
