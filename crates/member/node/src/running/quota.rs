@@ -113,21 +113,29 @@ pub(super) fn early_compaction(
 }
 
 /// The compaction beyond the newest revision, if all history is compacted, and the tombstones of
-/// that revision keep the store full. No put would follow to make them obsolete.
+/// that revision keep the store full. No put would follow to make them obsolete. `has_freed` is set
+/// while the store has yet to find out how much room its last purge has made.
 pub(super) fn final_compaction(
     local: &Local,
     state: &Replicated,
     space: &Space,
+    has_freed: bool,
 ) -> Option<Request> {
     let Replicated { store, alarms, .. } = state;
     let quota = local.config.limits.quota_bytes;
-    let is_full = space.disk.lacks_room()
-        || alarms.has(AlarmType::NoSpace) && !quota_fits_any_write(local, state);
+    let least = KEPT_TOMBSTONE_BYTES.min(quota / ROOM_DIVISOR);
+    let kept_bytes = match () {
+        () if space.disk.is_long_stuck() => 1,
+        () if space.disk.is_stuck() => least,
+        () if is_compacting(state) || has_freed => return None,
+        () if space.disk.lacks_room() => least,
+        () if alarms.has(AlarmType::NoSpace) && !quota_fits_any_write(local, state) => {
+            least.max(quota.saturating_sub(store.bytes()))
+        }
+        () => return None,
+    };
     let is_held = !yields(local) && local.policies.retention.is_some_and(|it| it.kept_from > 0);
-    let kept_bytes =
-        if space.disk.is_long_stuck() { 1 } else { KEPT_TOMBSTONE_BYTES.min(quota / ROOM_DIVISOR) };
     let is_due = store.compact_revision() == store.revision()
-        && (space.disk.is_stuck() || is_full && !is_compacting(state))
         && !is_held
         && store.ends_with_tombstones(kept_bytes);
     is_due.then(|| CompactionRequest { revision: store.revision() + 1, physical: false }.into())

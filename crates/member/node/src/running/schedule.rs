@@ -50,10 +50,11 @@ impl Running {
         let watched_bytes = if has_room { retention.watched_bytes } else { 0 };
         local.retained.watches.update(watched_bytes, store, &self.watches.watchers, now);
         let due = schedule.compaction(local, state).filter(|(at, _)| *at <= now);
+        let has_freed = self.scheduler.has_freed;
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
             .or_else(|| quota::early_compaction(local, state, &self.space, wants_room))
-            .or_else(|| quota::final_compaction(local, state, &self.space));
+            .or_else(|| quota::final_compaction(local, state, &self.space, has_freed));
         if compaction.is_some() && self.space.disk.lacks_room() {
             self.raft.admission().pass_flush();
             self.scheduler.compaction_index = self.raft.last_index() + 1;
