@@ -32,6 +32,7 @@
 //!  put|get|del|txn|watch|… CLIENT …      see `request`; a client is a machine, or a console
 //!                                        (a client of the hub)
 //!  puts CLIENT COUNT [size=BYTES]        puts the keys k0, k1 and so on
+//!       [width=BYTES]                    pads their numbers to this length
 //!  crash P… [keep]          unsynced bytes are lost; with `keep` they are kept
 //!  leave P   freeze P…   thaw P…   wipe P   copy P Q   save P NAME   roll-back P NAME
 //!  backup P NAME   restore P NAME [bump=N]   corrupt P VALUE   puts a key without a log entry

@@ -37,8 +37,9 @@ impl Runner {
     pub(super) fn puts(&mut self, client: &str, args: &mut ArgumentConsumer<'_>) -> Result<()> {
         let count: u64 = next_arg(args)?.parse()?;
         let size = number(args, "size")?.unwrap_or(1) as usize;
+        let width = number(args, "width")?.unwrap_or(0) as usize;
         for n in 0..count {
-            let (key, value) = (format!("k{n}").into(), vec![b'x'; size].into());
+            let (key, value) = (format!("k{n:x<width$}").into(), vec![b'x'; size].into());
             let request = Request::Put(PutRequest { key, value, ..PutRequest::default() });
             self.send_message(
                 client,
