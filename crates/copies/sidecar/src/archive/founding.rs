@@ -5,8 +5,9 @@
 //! because it may be about to join a cluster that has formed. Its node gives no vote for a new
 //! cluster until [`check_while_founding`] allows that.
 //!
-//! A member that has only waited so far may still restore the archive, unless the others have
-//! formed their cluster meanwhile. That cluster would refuse it with restored data.
+//! A member that has only waited so far may still restore the archive. If the others have formed
+//! their cluster meanwhile, that admits it only with the data that they began with: what the
+//! archive had before, which may be nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +24,13 @@ use crate::runtime::sleep;
 /// The pause before an archive that cannot be read is asked again.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
+/// Whether a member that has waited still takes part in forming its cluster.
+pub(super) enum Start {
+    InTime,
+    /// The others may have formed it, from the data of this archived cluster or from none.
+    Late(Option<String>),
+}
+
 impl Archive {
     /// Fails unless the archive is known to have no data.
     pub async fn check_unused(&self) -> Result<()> {
@@ -32,21 +40,25 @@ impl Archive {
         }
     }
 
-    /// Whether the other members may have formed their cluster while this one has waited: a history
-    /// has begun in the archive since then, or the archive cannot be read.
-    pub(super) async fn may_be_late(&self, waits_since_ms: u64) -> bool {
-        match self.begun_after(waits_since_ms).await {
-            Ok(None) => return false,
-            Ok(Some(cluster)) => warn!(
-                "cluster {cluster} has formed while this member has waited, so it restores \
-                 nothing, and joins that cluster. To restore, start it with a new data directory"
-            ),
-            Err(error) => warn!(
+    /// What a member restores that has waited for the others since this time.
+    pub(super) async fn start_after_waiting(&self, point: RestorePoint, since_ms: u64) -> Start {
+        let find = async {
+            let Some(formed) = self.begun_after(since_ms).await? else { return Ok(Start::InTime) };
+            let origin = self.newest_begun_by(point, since_ms).await?;
+            let action = origin.as_ref().map_or("nothing".into(), |id| format!("cluster {id}"));
+            warn!(
+                "cluster {formed} has formed while this member has waited. To join it, this member \
+                 restores what the archive had before: {action}"
+            );
+            anyhow::Ok(Start::Late(origin))
+        };
+        find.await.unwrap_or_else(|error| {
+            warn!(
                 "this member restores nothing, and joins its cluster if that has formed. \
                  Otherwise restart it once it can read its archive: {error:#}"
-            ),
-        }
-        true
+            );
+            Start::Late(None)
+        })
     }
 
     /// The message for the user, if the archive has data. Fails if it cannot be read.

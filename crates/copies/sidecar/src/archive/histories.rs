@@ -40,7 +40,17 @@ type Source = (String, Option<(StateName, EndMarker)>);
 impl Archive {
     /// The most recently written cluster among those whose history contains `point`.
     pub(super) async fn newest_cluster(&self, point: RestorePoint) -> Result<Option<String>> {
+        self.newest_begun_by(point, u64::MAX).await
+    }
+
+    /// Like `newest_cluster`, without the histories that have begun after this time.
+    pub(super) async fn newest_begun_by(
+        &self,
+        point: RestorePoint,
+        time_ms: u64,
+    ) -> Result<Option<String>> {
         let mut histories = self.histories().await?;
+        histories.retain(|history| history.begin_ms <= time_ms);
         if let Some(damage) = histories.iter_mut().find_map(|history| history.damage.take()) {
             return Err(damage);
         }

@@ -9,6 +9,7 @@ use futures_util::StreamExt as _;
 use tracing::warn;
 use units::progress::Amount;
 
+use super::founding::Start;
 use super::objects::Archive;
 use super::settings::format_time;
 use super::users::Users;
@@ -39,7 +40,7 @@ pub trait Sink: Send {
 impl Archive {
     /// Chooses the archived cluster from which a member without data restores a point; `None` if
     /// the newest moment is wanted and the archive has no data, or if the member may have to join a
-    /// cluster instead. `waits_since_ms` is the time since which it has waited for other members.
+    /// cluster that began empty. `waits_since_ms` is the time since which it has waited for others.
     pub async fn to_restore(
         &self,
         point: RestorePoint,
@@ -47,9 +48,9 @@ impl Archive {
     ) -> Result<Option<String>> {
         check_not_in_future(point)?;
         if let Some(since_ms) = waits_since_ms
-            && self.may_be_late(since_ms).await
+            && let Start::Late(origin) = self.start_after_waiting(point, since_ms).await
         {
-            return Ok(None);
+            return Ok(origin);
         }
         let cluster = self.newest_cluster(point).await?;
         if cluster.is_none() {
