@@ -21,6 +21,7 @@ import { until } from '../lib/until.mjs';
 import { Workerd } from '../lib/workerd.mjs';
 
 const PACKAGE = 'node_modules/kvorum';
+const LOOPBACK = 'http://127.0.0.1:0';
 const KEY = { key: btoa('k') };
 
 /** Asks a member by etcd's JSON API, and throws its refusal. */
@@ -86,7 +87,7 @@ async function prepare(stage, project) {
     },
     /** Resolves once `npx kvorum` is ready, and rejects with its error if it exits. */
     async npx(flags, cwd = stage.dir, env = {}) {
-      const args = [inPackage('bin/kvorum.js'), '--listen-client-urls=http://127.0.0.1:0'];
+      const args = [inPackage('bin/kvorum.js'), `--listen-client-urls=${LOOPBACK}`];
       const child = spawn(process.execPath, [...args, ...flags], { cwd, env });
       const ended = once(child, 'close');
       stage.ends({ end: () => child.kill('SIGKILL') && ended });
@@ -261,28 +262,36 @@ scene('no program forms a new cluster beside data', async (stage) => {
     [[], { ETCD_DATA_DIR: 'elsewhere' }, /elsewhere has the data of an etcd/],
     [['--data-dir=elsewhere'], {}, /start `kvorum server` on it/],
     [['--data-dir=elsewhere', relay], {}, /start `kvorum server` on it/],
+    ...['archive', 'follow', 'relay'].map((flag) => [[`--${flag}=`], {}, /is empty, as a var/]),
   ]) {
     await assert.rejects(world.npx(flags, cwd, env), why);
   }
+  await assert.rejects(world.open({ archive: { url: '' } }), /the url of an archive must be/);
+  const urls = ['listen-client', 'advertise-client', 'listen-peer'];
+  const flags = [`--data-dir=${world.newPath()}`, ...urls.map((it) => `--${it}-urls=${LOOPBACK}`)];
+  await assert.rejects(kvorum('server', ...flags, '--archive='), /location is empty/);
+  await assert.rejects(kvorum('server', ...flags, '--follow='), /a value is required/);
   await world.npx(['--data-dir=default.kvorum'], cwd);
 });
 
-scene('a member that has waited restores nothing once its cluster has formed', async (stage) => {
+scene('a member that has waited begins with the same data as its cluster', async (stage) => {
   const project = await Project.unpack(stage.dir);
   const aws = await startBucket(stage);
+  const newPath = () => join(stage.dir, crypto.randomUUID());
+  const archiveFlags = (url, restores) =>
+    restores ? [`--archive=${url}`, '--archive-restore'] : [`--archive=${url}`];
 
   /** A member of `npx kvorum --relay`. Its start resolves once it runs. */
   function relayed(name, relay, url) {
-    const dir = join(stage.dir, `${url.split('/').pop()}-${name}`);
-    const flags = [`--relay=${relay}`, `--member=${name}`, `--data-dir=${dir}`];
+    const flags = [`--relay=${relay}`, `--member=${name}`, `--data-dir=${newPath()}`];
     const program = ['--experimental-websocket', join(project.dir, PACKAGE, 'bin/kvorum.js')];
     let [child, ended, said] = [undefined, undefined, ''];
     const kill = () => child?.kill('SIGKILL') && ended;
     stage.ends({ end: kill });
     return {
       kill,
-      async start() {
-        const args = [...program, ...flags, `--archive=${url}`, '--archive-restore'];
+      async start(restores = true) {
+        const args = [...program, ...flags, ...archiveFlags(url, restores)];
         child = spawn(process.execPath, args, { env: aws, stdio: ['ignore', 'pipe', 'ignore'] });
         [ended, said] = [once(child, 'close'), ''];
         child.stdout.on('data', (text) => (said += text));
@@ -295,14 +304,15 @@ scene('a member that has waited restores nothing once its cluster has formed', a
     const relay = `${(await stage.hub()).url.replace('http', 'ws')}/relay`;
     return [relayed('1', relay, url), relayed('2', relay, url), last('3', relay, url)];
   };
+  /** A member in a Durable Object, which may restore from its second start on. */
   function worker(name, relay, url) {
     const env = { ...aws, KVORUM_OBJECTS: name, KVORUM_RELAY: relay, KVORUM_ARCHIVE: url };
     let edge;
     return {
       kill: () => edge.kill(),
       async start() {
-        edge?.run();
-        edge ??= stage.ends(await Workerd.start({ ...env, KVORUM_ARCHIVE_RESTORE: 'true' }));
+        edge?.run({ KVORUM_ARCHIVE_RESTORE: 'true' });
+        edge ??= stage.ends(await Workerd.start(env));
         await until('the object', () => edge.post('/v3/maintenance/status'));
       },
       hasJoined: () => ask(edge, 'kv/range', KEY),
@@ -314,26 +324,35 @@ scene('a member that has waited restores nothing once its cluster has formed', a
     'kvorum server': [
       join(stage.dir, 'archive'),
       async (url) => {
-        const all = await servers(stage.dir, ['a', 'b', 'c']);
+        const all = await servers(newPath(), ['a', 'b', 'c']);
         stage.members.push(...all);
-        const flags = [`--archive=${url}`, '--archive-restore'];
-        const hasJoined = () => ask(all[2], 'kv/range', KEY);
-        return all.map((server) => Object.assign(server, { flags, hasJoined }));
+        return all.map((server) => ({
+          start: (restores = true) =>
+            Object.assign(server, { flags: archiveFlags(url, restores) }).start(),
+          kill: () => server.kill(),
+          hasJoined: () => ask(server, 'kv/range', KEY),
+        }));
       },
     ],
     'npx kvorum --relay': ['s3://bucket/npx', atHub],
     "a cluster's Worker": ['s3://bucket/worker', (url) => atHub(url, worker)],
   };
   for (const [name, [url, create]] of Object.entries(entrances)) {
-    const [a, b, late] = await create(url);
-    await late.start();
-    await late.kill();
-    await Promise.all([a.start(), b.start()]);
-    const verify = [need('KVORUM_BIN'), ['ctl', 'archive', 'verify', url], { env: aws }];
-    await until(`an upload of ${name}`, () => promisify(execFile)(...verify));
-    await late.start();
-    await until(`the late member of ${name}`, late.hasJoined);
-    await Promise.all([a, b, late].map((member) => member.kill()));
+    // The first cluster begins empty, and the second restores the first.
+    for (const count of [1, 2]) {
+      const [a, b, late] = await create(url);
+      await late.start(false);
+      await late.kill();
+      await Promise.all([a.start(), b.start()]);
+      const list = [need('KVORUM_BIN'), ['ctl', 'archive', 'list', url], { env: aws }];
+      await until(`an upload of ${name}`, async () => {
+        const { stdout } = await promisify(execFile)(...list);
+        return stdout.match(/^[\da-f]{16} .* to \d+/gm)?.length === count;
+      });
+      await late.start();
+      await until(`the late member of ${name}, in cluster ${count}`, late.hasJoined);
+      await Promise.all([a, b, late].map((member) => member.kill()));
+    }
   }
 });
 

@@ -41,6 +41,19 @@ export const SIDECAR_FLAGS = {
 };
 
 /**
+ * Throws if a flag is empty whose absence would start another cluster, or one without an archive.
+ *
+ * @param {Record<string, unknown>} values
+ */
+export function checkNotEmpty(values) {
+  const empty = ['archive', 'data-dir', 'follow', 'join', 'relay'].find((it) => values[it] === '');
+  if (!empty) return;
+  throw new Error(
+    `--${empty} is empty, as a variable is that was not set: give it a value, or leave it out`,
+  );
+}
+
+/**
  * The options `follow` and `archive` of `open`, from flags or environment variables.
  *
  * @param {Record<string, string | undefined>} values

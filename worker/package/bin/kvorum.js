@@ -12,7 +12,7 @@ import { wasmModule } from '../node/parts.js';
 import { openSidecar } from '../node/sidecar.js';
 import { fail, runMember } from '../node/program.mjs';
 import { dataDir } from './data-dir.js';
-import { SIDECAR_FLAGS, SIDECAR_USAGE, sidecarOptions, version } from './flags.js';
+import { SIDECAR_FLAGS, SIDECAR_USAGE, checkNotEmpty, sidecarOptions, version } from './flags.js';
 
 const USAGE = `etcd in Node, for etcdctl and every other client.
 
@@ -55,6 +55,7 @@ const OPTIONS = {
 function args() {
   try {
     const { values } = parseArgs({ options: OPTIONS });
+    checkNotEmpty(values);
     return { ...values, ...sidecarOptions(values) };
   } catch (error) {
     return fail(`${error.message}\n\n${USAGE}`);

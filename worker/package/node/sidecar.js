@@ -58,7 +58,8 @@ function archiveOptions(given) {
   const options = checkOptions('archive', given, ARCHIVE_OPTIONS);
   const { url, key } = options;
   const scheme = /^(\w+):\/\//.exec(url)?.[1] ?? 'file';
-  if (typeof url !== 'string' || !['s3', 'file'].includes(scheme)) {
+  // An empty path would be the working directory.
+  if (typeof url !== 'string' || /^(file:\/\/)?$/.test(url) || !['s3', 'file'].includes(scheme)) {
     throw new TypeError('the url of an archive must be s3://BUCKET/PREFIX or a directory');
   }
   if (!(key === undefined || typeof key === 'string' || ArrayBuffer.isView(key))) {

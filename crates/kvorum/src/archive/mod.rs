@@ -67,6 +67,10 @@ impl KeyArgs {
         };
         let key = self.archive_key_file.as_ref().map(read).transpose()?;
         let storage: Arc<dyn Storage> = match url.split_once("://").unwrap_or(("file", url)) {
+            ("file", "") => bail!(
+                "the archive's location is empty, as a variable is that was not set: give it a \
+                 value, or leave it out to have no archive"
+            ),
             ("file", dir) => Arc::new(Directory(dir.into())),
             ("s3", name) => Arc::new(Bucket::open(name)?),
             (scheme, _) => {

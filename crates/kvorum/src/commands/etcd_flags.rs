@@ -386,7 +386,8 @@ fn normalize(arg: &Arg, value: &str) -> Option<String> {
     };
     let items = value.split(comma).map(str::trim).filter(|item| !item.is_empty());
     let items = items.collect::<Vec<_>>().join(&comma.to_string());
-    (!items.is_empty()).then_some(items)
+    // An empty `--follow` stays to be refused: its default would start a cluster of its own.
+    (!items.is_empty() || arg.get_long() == Some("follow")).then_some(items)
 }
 
 /// Converts a YAML value to the text of a flag. Whole floats become integers, because templating

@@ -33,7 +33,8 @@ pub(crate) struct FollowArgs {
         env = "KVORUM_FOLLOW",
         hide_env_values = true,
         value_name = "URLS",
-        value_delimiter = ','
+        value_delimiter = ',',
+        value_parser = clap::builder::NonEmptyStringValueParser::new()
     )]
     follow: Vec<String>,
     /// Follow only the keys with this prefix
