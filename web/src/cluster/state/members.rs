@@ -15,6 +15,7 @@ use crate::page::rules::lifecycle::{Lifecycle, Storage};
 use crate::page::rules::plan::{self, Binding};
 use crate::page::rules::source::Source;
 use crate::page::rules::title::LocalMember;
+use crate::page::state::guest::was_last_member_removed;
 use crate::page::state::hosting::Hosting;
 use crate::page::state::hub::Relay;
 use crate::reactive::memo;
@@ -262,8 +263,12 @@ impl MemberTable {
     /// Whether this page's user has come by an invitation, and does not run the cluster.
     pub(crate) fn is_page_of_guest(self) -> bool {
         let hosted = self.hosting.lifecycles.read();
-        let runs_only_guests = !hosted.is_empty() && hosted.keys().all(|name| self.is_guest(name));
-        runs_only_guests || self.address.with_value(|address| address.join.is_some())
+        let has_only_guests = match hosted.is_empty() {
+            // A removed guest has deleted its directory, and so runs nothing.
+            true => self.address.with_value(|address| was_last_member_removed(&address.cluster)),
+            false => hosted.keys().all(|name| self.is_guest(name)),
+        };
+        has_only_guests || self.address.with_value(|address| address.join.is_some())
     }
 
     /// A member's name for people.

@@ -31,6 +31,11 @@ fn removal_item(cluster: &str) -> String {
     format!("kvorum/{cluster}/removed")
 }
 
+/// Whether the cluster of this name has removed the member with which this browser has last joined.
+pub(crate) fn was_last_member_removed(cluster: &str) -> bool {
+    last_member(cluster).is_some_and(|it| storage::get_local(&removal_item(cluster)) == Some(it))
+}
+
 impl Page {
     /// The guest's member that this page runs: the one in its URL, or else the last one.
     pub(crate) fn own_guest(self) -> Option<String> {
