@@ -65,7 +65,7 @@ where
         .with_context(|| format!("cannot create the data directory {path}"))?;
     let context = || format!("cannot use the data directory {path}");
     if is_new {
-        // Whoever has created the directory before may not have synced it.
+        // The program that has created the directory may not have synced it.
         dir.canonicalize().and_then(|dir| directories::sync_parent(&dir)).with_context(context)?;
     }
     let directory = open(dir).with_context(context)?;
