@@ -13,6 +13,7 @@ use mvcc::{Budget, LeaseKeysCursor, Store, TOMBSTONE_BYTES, Tombstones};
 
 use crate::config::DeletionLimit;
 use crate::local::Local;
+use crate::local::clock::Time;
 use crate::maintenance::leases::Leases;
 use crate::maintenance::schedule::EXPIRY_BATCH;
 use crate::maintenance::space::disk::DELETED_BYTES_MIN;
@@ -29,8 +30,11 @@ const VISITED_KEYS_MIN: usize = 2000;
 /// The most space that a tombstone takes, as a multiple of the row that it deletes.
 const TOMBSTONE_ROWS: u64 = 10;
 
-/// The time for which a deletion may wait for a full disk to take the earlier ones.
-pub(super) const WAIT_MS: u64 = 2000;
+/// The time for which a deletion waits behind a stuck flush.
+const STUCK_WAIT_MS: u64 = 2000;
+
+/// Behind flushes that are only slow, a deletion waits until this long before its timeout.
+const TIMEOUT_MARGIN_MS: u64 = 1000;
 
 /// Rejects a client's request if its deletions do not fit in memory or on the disk. Once it is in
 /// the log, every start would fail again.
@@ -80,7 +84,15 @@ fn refusal(local: &Local, store: &Store, space: &Space, keys: u64) -> Error {
     ))
 }
 
-/// The error for a deletion that has waited for [`WAIT_MS`].
+/// The latest deadline of the deletions that have waited long enough for a full disk.
+pub(super) fn overdue_deadline(local: &Local, space: &Space) -> Time {
+    match space.disk.is_stuck() {
+        true => local.request_deadline().minus(STUCK_WAIT_MS),
+        false => local.now() + TIMEOUT_MARGIN_MS,
+    }
+}
+
+/// The error for a deletion that has waited long enough.
 pub(super) fn too_early() -> Error {
     Error::Invalid(
         "kvorum: a member's disk has no space to delete keys before it has stored the earlier \

@@ -131,7 +131,7 @@ impl Proposer<'_> {
         if !space.disk.is_low() && state.store.room().is_none() {
             return None;
         }
-        let deadline = local.request_deadline().minus(deletions::WAIT_MS);
+        let deadline = deletions::overdue_deadline(local, space);
         let mut overdue = waiting.proposals.unsent_until(deadline);
         let (sequence, _) = overdue.find(|(_, command)| is_deletion(command))?;
         drop(overdue);
