@@ -10,7 +10,7 @@ import { sleep } from '../client/pauses.js';
 import { REAL_TIME, nextTurn } from '../client/time.js';
 import { partsOf } from '../host/paths.js';
 import { directoryOf, namesIn } from './files.js';
-import { TICK_MS, TIMEOUT_MS, checkLocks, whileLocked } from './locks.js';
+import { TICK_MS, TIMEOUT_MS, checkLocks, unlessLeft, untilLeft, whileLocked } from './locks.js';
 import { TAKEN } from './opfs.js';
 import { onPageCache } from './page-cache.js';
 import { wasmModule } from './parts.js';
@@ -158,9 +158,10 @@ export async function share(
  * memory.
  *
  * @param {any} backup
+ * @param {string} dir
  */
-export const download = async (backup) =>
-  backup instanceof Blob ? backup : new Response(backup).blob();
+export const download = async (backup, dir) =>
+  backup instanceof Blob ? backup : unlessLeft(dir, () => new Response(backup).blob());
 
 /**
  * Runs browser/restore.js.
@@ -169,32 +170,41 @@ export const download = async (backup) =>
  */
 export async function restore(order, blob, script) {
   const [thread, message] = [new Thread(script), { type: 'restore', ...order, blob }];
-  const { code, reason } = await new Promise((resolve) => {
-    thread.onmessage = resolve;
-    thread.post(message);
-  }).finally(() => thread.end());
+  const run = () =>
+    new Promise((resolve) => {
+      thread.onmessage = resolve;
+      thread.post(message);
+    });
+  // In the back-forward cache, the Worker would keep its files open.
+  const { code, reason } = await unlessLeft(order.dir, run).finally(() => thread.end());
   if (reason !== undefined) throw code ? new EtcdError(code, reason) : new Error(reason);
+  return undefined;
 }
 
 /** @type {typeof import('../index.js').deleteDirectory} */
 export const deleteDirectory = /* @__PURE__ */ taking('deleteDirectory', 1, async (dir) => {
   if (typeof dir !== 'string' || partsOf(dir).length === 0)
     throw new TypeError("deleteDirectory needs the path of a directory, such as 'data'");
-  await checkStorage();
-  await whileSettingUp(dir, async () => {
-    const directory = await directoryOf(dir, false).catch(ignoreMissing);
-    if (!directory) return;
-    await deleteInner(dir, directory);
-    await withoutClients(dir, async () => {
-      // A full disk must not prevent the deletion.
-      await directory.getFileHandle(DELETING, { create: true }).catch(() => {});
-      await removeDirectory(dir).catch(async (error) => {
-        if (isKind(error, 'TabFrozen')) await directory.removeEntry(DELETING).catch(() => {});
-        throw error;
-      });
-    });
+  await untilLeft(dir, async () => {
+    await checkStorage();
+    await whileSettingUp(dir, () => deleteAlone(dir));
   });
 });
+
+/** @param {string} dir which the caller is setting up */
+async function deleteAlone(dir) {
+  const directory = await directoryOf(dir, false).catch(ignoreMissing);
+  if (!directory) return;
+  await deleteInner(dir, directory);
+  await withoutClients(dir, async () => {
+    // A full disk must not prevent the deletion.
+    await directory.getFileHandle(DELETING, { create: true }).catch(() => {});
+    await removeDirectory(dir).catch(async (error) => {
+      if (isKind(error, 'TabFrozen')) await directory.removeEntry(DELETING).catch(() => {});
+      throw error;
+    });
+  });
+}
 
 /** @param {string} dir */
 async function removeDirectory(dir) {
@@ -345,7 +355,15 @@ export async function whileSettingUp(dir, work) {
 }
 
 /** @param {string} dir @param {string} name */
-export const removeIn = async (dir, name) => remove(dir, await directoryOf(dir, false), name);
+export const removeIn = (dir, name) =>
+  untilLeft(dir, async () => remove(dir, await directoryOf(dir, false), name));
+
+/** @param {string} dir @param {string} name of an empty file to create */
+export async function mark(dir, name) {
+  const directory = await directoryOf(dir);
+  checkLocks();
+  await directory.getFileHandle(name, { create: true });
+}
 
 /** @param {string} dir @param {FileSystemDirectoryHandle} parent @param {string} name */
 async function remove(dir, parent, name) {

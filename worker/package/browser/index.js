@@ -2,8 +2,9 @@
 
 import { opener } from '../host/open.js';
 import { storeOpener, storeRestorer } from '../host/open-store.js';
-import { deleteDirectory, download, isMarker, persistStorage, removeIn, restore, share, whileSettingUp } from './directory.js';
+import { deleteDirectory, download, isMarker, mark, persistStorage, removeIn, restore, share, whileSettingUp } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
+import { untilLeft } from './locks.js';
 import { sidecarModule, wasmModule } from './parts.js';
 import { replacing } from './replacing.js';
 import { Thread } from './threads.js';
@@ -24,13 +25,13 @@ const platform = {
 
   whileSettingUp,
 
+  untilLeft,
+
   thread: (script) => new Thread(script),
 
   names: async (dir) => (await namesIn(await directoryOf(dir))).filter((name) => !isMarker(name)),
 
-  async mark(dir, name) {
-    await (await directoryOf(dir)).getFileHandle(name, { create: true });
-  },
+  mark,
 
   remove: removeIn,
 

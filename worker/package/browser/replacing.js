@@ -4,6 +4,7 @@
 
 import { removeIn, withoutClients } from './directory.js';
 import { directoryOf, namesIn } from './files.js';
+import { checkLocks } from './locks.js';
 import { patiently } from './opfs.js';
 import { acquire, nameOf } from './sharing/protocol.js';
 
@@ -28,7 +29,10 @@ export const replacing = {
     for (const name of await namesIn(source)) {
       /** @type {any} */
       const file = await source.getFileHandle(name);
-      await patiently(() => file.move(target, name));
+      await patiently(() => {
+        checkLocks();
+        return file.move(target, name);
+      });
     }
   },
 };

@@ -37,8 +37,10 @@ import { snapshot } from './snapshot.js';
  * @property {(dir: string, name: string) => Promise<unknown>} remove
  * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] runs
  *   `work` while no other tab can open the directory
+ * @property {Platform['whileSettingUp']} [untilLeft] keeps `work` from changing files after a stay
+ *   in the back-forward cache
  * @property {Steps} replacing
- * @property {(backup: any) => Promise<Blob>} [download]
+ * @property {(backup: any, dir: string) => Promise<Blob>} [download]
  * @property {(order: Order, backup: any, thread?: string | URL) => Promise<void>} restore
  */
 
@@ -130,7 +132,9 @@ export const storeRestorer = (platform) =>
       limitsOf(history);
       const retention = { history, compactWhenFull };
       const member = { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] };
-      await restoreDirectory({ ...platform, retention }, member, options).catch((error) => {
+      const { untilLeft = (_, work) => work() } = platform;
+      const restore = () => restoreDirectory({ ...platform, retention }, member, options);
+      await untilLeft(dir, restore).catch((error) => {
         // Cancel the stream: the store that produces a backup cannot compact its history until the
         // backup has been read or canceled.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});

@@ -59,7 +59,7 @@ export async function restoreDirectory(
     module: await platform.module(wasm),
     sidecar: await platform.sidecarModule(sidecarWasm),
   };
-  const file = (await platform.download?.(backup)) ?? backup;
+  const file = (await platform.download?.(backup, dir)) ?? backup;
   if (replaces) {
     await replace(platform, dir, (staged) =>
       platform.restore({ ...order, dir: staged }, file, thread),
