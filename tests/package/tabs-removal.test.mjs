@@ -88,3 +88,22 @@ scene(
   },
   LONG,
 );
+
+scene(
+  'a deletion that fails because an empty file is open leaves all data',
+  async (stage) => {
+    const site = await start(stage);
+    await site.project.write(
+      'holder.js',
+      `const data = await (await navigator.storage.getDirectory()).getDirectoryHandle('data');
+      self.held = await (await data.getFileHandle('1.lock')).createSyncAccessHandle();
+      postMessage('');`,
+    );
+    const tab = await site.tabWith(`${open()} await etcd.put('k/0', ''); await etcd.close();
+      globalThis.holder = new Worker('/holder.js', { type: 'module' });
+      await new Promise((resolve) => (holder.onmessage = resolve));`);
+    assert.match(await tab.run("return failure(kvorum.deleteDirectory('data'))"), /^14 /);
+    assert.equal(await tab.run(`holder.terminate(); ${open()} ${COUNT}`), 1);
+  },
+  { long: true, chromium: 'other browsers may remove an open file' },
+);

@@ -35,9 +35,8 @@ export function empty(handle) {
  * @param {() => Worker} startWorker its script passes a message `remove` to `answerRemoval`
  */
 export async function freeQuota(parent, name, startWorker) {
-  const files = await filesWithData({ parent, name }).catch(() => []);
-  if (files.length === 0) return;
-  const isInWorker = 'createSyncAccessHandle' in files[0];
+  if (!(await hasData({ parent, name }).catch(() => false))) return;
+  const isInWorker = 'createSyncAccessHandle' in FileSystemFileHandle.prototype;
   const { error } = await (isInWorker
     ? answerRemoval({ parent, name })
     : inWorker({ parent, name }, startWorker).catch(() => ({ error: undefined })));
@@ -55,7 +54,8 @@ export async function answerRemoval({ parent, name }) {
   const handles = [];
   try {
     try {
-      for (const file of await filesWithData({ parent, name }))
+      // An empty file that is open would also prevent the removal, so all are opened first.
+      for (const file of await filesOf({ parent, name }))
         handles.push(await /** @type {any} */ (file).createSyncAccessHandle());
       for (const handle of handles) handle.truncate(0);
     } finally {
@@ -94,14 +94,17 @@ async function inWorker(entry, startWorker) {
  * @param {Entry} entry
  * @returns {Promise<FileSystemFileHandle[]>}
  */
-async function filesWithData({ parent, name }) {
+async function filesOf({ parent, name }) {
   const directory = await parent.getDirectoryHandle(name).catch(() => undefined);
-  if (!directory) {
-    const file = await parent.getFileHandle(name);
-    return (await file.getFile()).size > 0 ? [file] : [];
-  }
+  if (!directory) return [await parent.getFileHandle(name)];
   const files = [];
   for await (const inner of directory.keys())
-    files.push(...(await filesWithData({ parent: directory, name: inner })));
+    files.push(...(await filesOf({ parent: directory, name: inner })));
   return files;
+}
+
+/** @param {Entry} entry */
+async function hasData(entry) {
+  for (const file of await filesOf(entry)) if ((await file.getFile()).size > 0) return true;
+  return false;
 }
