@@ -120,3 +120,18 @@ scene('members in memory are restored, too', async (stage) => {
   await tab.leader();
   assert.equal(await hub.etcdctl.value('large'), 'x'.repeat(MIB));
 });
+
+scene(
+  'a restore fails if another page has removed what it had prepared',
+  async (stage) => {
+    const { tab, prepare } = await withBackup(stage, await stage.hub());
+    await prepare();
+    await tab.page.evaluate(async () =>
+      (await navigator.storage.getDirectory()).removeEntry('kvorum-restore', { recursive: true }),
+    );
+    await press(tab, 'Restore it');
+    await tab.says('dialog [role=alert]', /the old cluster is back: .*choose the backup again/);
+    await tab.row('state', 'new');
+  },
+  { long: true },
+);

@@ -72,8 +72,11 @@ export async function swap() {
   const { cluster, members, backup } = current ?? {};
   if (!cluster || !members || !backup) throw new Error('choose the backup again');
   await exclusively(cluster, async () => {
+    if (!(await directory([]))) return;
     const work = await directory([RESTORES_DIR, cluster]);
-    if (!work) return;
+    // WebKit releases the lock of a page in the back-forward cache, so another page may have tidied up.
+    // https://github.com/WebKit/WebKit/pull/47797
+    if (!work) throw new Error('the prepared files are gone: choose the backup again');
     const home = /** @type {FileSystemDirectoryHandle} */ (
       await directory([MEMBERS_DIR, cluster], CREATE)
     );
