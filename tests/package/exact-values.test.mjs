@@ -171,6 +171,7 @@ scene('json refuses what it would drop, at any depth and in each write', async (
   const collections = [new Map([[1, 2]]), new Set([1]), [1].values(), new Headers({ a: '1' })];
   const others = [Promise.resolve(1), { then() {} }, new Blob(['a']), new Error('a')];
   const opaque = [/a/, new Response('a'), new ReadableStream()];
+  collections.push(...[Map, Set].map((Type) => Object.assign(new Type([[1, 2]]), { limit: 9 })));
   for (const lost of [...collections, ...others, ...opaque, NaN, -Infinity]) {
     for (const value of [lost, { a: [{ b: lost }] }, { toJSON: () => lost }])
       for (const write of writes) await assert.rejects(write(value), /^TypeError: JSON /);
@@ -181,6 +182,19 @@ scene('json refuses what it would drop, at any depth and in each write', async (
     json.encode({ at: new Date(0), ownForm, absent: undefined, empty: {}, none: null }),
     '{"at":"1970-01-01T00:00:00.000Z","ownForm":[1],"empty":{},"none":null}',
   );
+});
+
+scene('number refuses an integer that it would round', async (stage) => {
+  const etcd = await open(stage);
+  const { number } = kvorum;
+  for (const text of ['9007199254740993', '-9007199254740993', '9'.repeat(400)]) {
+    await etcd.put('k', text);
+    await assert.rejects(etcd.get('k', { as: number }), /would round/);
+    await assert.rejects(etcd.increment('k'), /would overflow|is no counter/);
+  }
+  for (const value of [2 ** 53, 2 ** 60, -(2 ** 69), 1e21, 1e300, 0.1])
+    assert.equal(number.decode(number.encode(value)), value);
+  assert.equal(number.decode(`${2n ** 60n}`), 2 ** 60);
 });
 
 scene('a write of stm throws once its function has returned', async (stage) => {

@@ -47,7 +47,9 @@ function refuseLoss(value, field) {
   if (typeof value.then === 'function')
     throw new TypeError(`JSON cannot encode the promise${place}: await it`);
   const hasContents = Symbol.iterator in value || !/^(Object|Number|Boolean)$/.test(tag);
-  if (hasContents && !ArrayBuffer.isView(value) && Object.keys(value).length === 0)
+  // Other objects with fields, such as errors and iterables of an application, may have all in those.
+  const isLost = /^(Weak)?(Map|Set)$/.test(tag) || Object.keys(value).length === 0;
+  if (hasContents && isLost && !ArrayBuffer.isView(value))
     throw new TypeError(
       `JSON cannot encode the ${tag}${place}: make it an array or a plain object`,
     );
@@ -58,8 +60,8 @@ export const json = {
   encode(value) {
     const text = JSON.stringify(value);
     if (text === undefined) throw new TypeError(`JSON cannot encode the type ${typeof value}`);
-    // All that JSON loses is written as `{}` or `null`.
-    if (/{}|null/.test(text)) refuseLosses(value, '');
+    // All that JSON loses is written as an object or as `null`.
+    if (/{|null/.test(text)) refuseLosses(value, '');
     return text;
   },
   // Some editors begin a file of JSON with a byte order mark.
@@ -78,6 +80,15 @@ export const number = {
     if (text.trim() === '' || Number.isNaN(value)) {
       throw new TypeError(`${JSON.stringify(text)} is not a number`);
     }
+    // `encode` writes the shortest digits that give the same number, which need not be exact.
+    const digits = text.trim();
+    const isLarge = Math.abs(value) > Number.MAX_SAFE_INTEGER && digits !== `${value}`;
+    if (
+      isLarge &&
+      /^[+-]?\d+$/.test(digits) &&
+      (!isFinite(value) || BigInt(digits) !== BigInt(value))
+    )
+      throw new TypeError(`a number would round ${digits}: read it as text, for BigInt`);
     return value;
   },
 };
