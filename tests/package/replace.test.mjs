@@ -7,7 +7,7 @@ import { test } from 'node:test';
 
 import { recoverReplacement, replace } from '../../worker/package/host/replace.js';
 import { replacing } from '../../worker/package/node/replacing.js';
-import { kvorum, project } from './installed.mjs';
+import { enableUsers, kvorum, project } from './installed.mjs';
 
 const { openStore, restoreStore } = kvorum;
 const dirOf = (name) => join(project.dir, name);
@@ -53,6 +53,26 @@ test('it replaces a store, and nothing else', async () => {
     await assert.rejects(restoreStore({ dir: other, backup, replace: true }), {
       kind: 'DirectoryNotEmpty',
     });
+});
+
+test('a backup without authentication replaces a protected store only if asked to', async () => {
+  const dir = await storeWith('protected', 'old');
+  await using(dir, enableUsers);
+  await assert.rejects(restoreStore({ dir, backup, replace: true }), /pass keepAuth: false/);
+  assert.deepEqual(await filesIn(dir), CLEAN);
+  await assert.rejects(keysIn(dir), { kind: 'UserEmpty' });
+  await restoreStore({ dir, backup, replace: true, keepAuth: false });
+  assert.equal(await keysIn(dir), 'new');
+});
+
+test('it replaces a store that cannot be opened', async (t) => {
+  const dir = await storeWith('damaged', 'old');
+  for (const name of await readdir(join(dir, '1')))
+    await writeFile(join(dir, '1', name), 'x'.repeat(9000));
+  const warn = t.mock.method(console, 'warn', () => {});
+  await restoreStore({ dir, backup, replace: true });
+  assert.match(warn.mock.calls[0].arguments[0], /had it on is unknown/);
+  assert.equal(await keysIn(dir), 'new');
 });
 
 test('a crash at any step leaves the old data or the new, and no other files', async () => {

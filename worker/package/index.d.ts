@@ -1006,6 +1006,11 @@ export interface RestoreStoreOptions
    * all tabs, with the kind `DirectoryLost`. In Node, close the client first.
    */
   replace?: boolean;
+  /**
+   * Unless this is `false`, a backup with authentication off does not replace a store that has it on.
+   * Browsers do not check that.
+   */
+  keepAuth?: boolean;
 }
 
 /**

@@ -41,7 +41,8 @@ import { snapshot } from './snapshot.js';
  *   in the back-forward cache
  * @property {Steps} replacing
  * @property {(backup: any, dir: string) => Promise<Blob>} [download]
- * @property {(order: Order, backup: any, thread?: string | URL) => Promise<void>} restore
+ * @property {(order: Order, backup: any, thread?: string | URL) => Promise<{ hasAuth: boolean } | undefined>} restore
+ *   a browser tells nothing, because its stores serve nobody but their own origin
  */
 
 const RETENTION = { history: CHECKED_LATER, compactWhenFull: FLAG };
@@ -51,6 +52,7 @@ const RESTORE_OPTIONS = {
   dir: DIRECTORY,
   backup: CHECKED_LATER,
   replace: FLAG,
+  keepAuth: FLAG,
   wasm: WASM,
   sidecarWasm: WASM,
   thread: ADDRESS,

@@ -23,6 +23,7 @@
 
 import { Code, EtcdError } from '../client/error.js';
 import { whenClosed } from './closing-clients.js';
+import { refuseIfProtected } from './protected-store.js';
 import { MEMBER, ONE_MEMBER, recoverReplacement, replace } from './replace.js';
 import { notNew } from './restore.js';
 import { recordRetention } from './retention.js';
@@ -39,7 +40,7 @@ import { RESTORING, isMark } from './unused-directory.js';
 export async function restoreDirectory(
   platform,
   member,
-  { dir, backup, replace: mayReplace, wasm, sidecarWasm, thread },
+  { dir, backup, replace: mayReplace, keepAuth = true, wasm, sidecarWasm, thread },
 ) {
   const mark = `${RESTORING}-${crypto.randomUUID()}`;
   const { whileSettingUp = (_, work) => work() } = platform;
@@ -61,15 +62,16 @@ export async function restoreDirectory(
   };
   const file = (await platform.download?.(backup, dir)) ?? backup;
   if (replaces) {
-    await replace(platform, dir, (staged) =>
-      platform.restore({ ...order, dir: staged }, file, thread),
-    );
+    await replace(platform, dir, async (staged) => {
+      const restored = await platform.restore({ ...order, dir: staged }, file, thread);
+      if (keepAuth && restored?.hasAuth === false) await refuseIfProtected(platform, dir, order);
+    });
     return recordRetention(platform, dir);
   }
   await whileSettingUp(dir, async () => {
     const marks = (await platform.names(dir)).filter(isMark);
     if (!marks.includes(mark)) throw new Error('the directory was restored or deleted meanwhile');
-    const failure = await platform.restore(order, file, thread).catch((error) => {
+    const outcome = await platform.restore(order, file, thread).catch((error) => {
       if (error?.code !== Code.AlreadyExists) throw error;
       return new EtcdError(
         error.code,
@@ -78,7 +80,7 @@ export async function restoreDirectory(
     });
     await platform.mark(dir, ONE_MEMBER);
     for (const name of marks) await platform.remove(dir, name);
-    if (failure) throw failure;
+    if (outcome instanceof EtcdError) throw outcome;
   });
   return recordRetention(platform, dir);
 }

@@ -30,6 +30,7 @@ export const notNew = (dir) =>
  * @param {{ remove(name: string): void, names(): string[], close(): unknown }} files are closed at the end
  * @param {Order} order
  * @param {() => Promise<BackupFile>} openBackup
+ * @returns {Promise<{ hasAuth: boolean }>} whether the backup has authentication enabled
  */
 export async function restoreInto(files, { dir, options, module, sidecar }, openBackup) {
   try {
@@ -38,12 +39,13 @@ export async function restoreInto(files, { dir, options, module, sidecar }, open
     if (!wasm.isNew(options, disk)) throw notNew(dir);
     const nextPart = backupReader(await instantiateSidecar(sidecar), await openBackup());
     const store = new wasm.Restore(options, disk);
-    let digest;
+    let digest, hasAuth;
     try {
       for (let part; (part = nextPart());) {
         store.add(part);
         await new Promise((resume) => nextTurn(() => resume(undefined)));
       }
+      hasAuth = store.hasAuth();
       digest = store.finish();
     } catch (error) {
       store.restart();
@@ -51,6 +53,7 @@ export async function restoreInto(files, { dir, options, module, sidecar }, open
       throw error;
     }
     wasm.beginLog(options, disk, digest);
+    return { hasAuth };
   } finally {
     await files.close();
   }

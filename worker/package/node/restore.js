@@ -17,7 +17,7 @@ export async function restore(order, backup) {
   const path = join(order.dir, 'incoming-backup');
   /** @type {FileHandle | undefined} */
   let copy;
-  await restoreInto(await NodeFiles.open(order.dir), order, async () => {
+  return restoreInto(await NodeFiles.open(order.dir), order, async () => {
     const { fd } = (copy = await open(path, 'w+', 0o600));
     // Without a name, the copy does not outlast a crash.
     await rm(path);
