@@ -263,6 +263,8 @@ scene('no program forms a new cluster beside data', async (stage) => {
     [['--data-dir=elsewhere'], {}, /start `kvorum server` on it/],
     [['--data-dir=elsewhere', relay], {}, /start `kvorum server` on it/],
     ...['archive', 'follow', 'relay'].map((flag) => [[`--${flag}=`], {}, /is empty, as a var/]),
+    ...['ARCHIVE', 'FOLLOW'].map((name) => [[], { [`KVORUM_${name}`]: '' }, /is empty, as a var/]),
+    [['--archive=a', '--archive-restore-at='], {}, /is empty, as a var/],
   ]) {
     await assert.rejects(world.npx(flags, cwd, env), why);
   }

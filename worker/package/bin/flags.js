@@ -47,11 +47,17 @@ export const SIDECAR_FLAGS = {
  */
 export function checkNotEmpty(values) {
   const empty = ['archive', 'data-dir', 'follow', 'join', 'relay'].find((it) => values[it] === '');
-  if (!empty) return;
-  throw new Error(
-    `--${empty} is empty, as a variable is that was not set: give it a value, or leave it out`,
-  );
+  if (empty) throw emptyError(`--${empty}`);
 }
+
+/** @param {string} name */
+const emptyError = (name) =>
+  new Error(
+    `${name} is empty, as a variable is that was not set: give it a value, or leave it out`,
+  );
+
+/** @param {string} flag */
+const variableOf = (flag) => `KVORUM_${flag.toUpperCase().replaceAll('-', '_')}`;
 
 /**
  * The options `follow` and `archive` of `open`, from flags or environment variables.
@@ -60,13 +66,14 @@ export function checkNotEmpty(values) {
  */
 export function sidecarOptions(values) {
   /** @param {string} name */
-  const flag = (name) =>
-    values[name] ?? process.env[`KVORUM_${name.toUpperCase().replaceAll('-', '_')}`];
+  const flag = (name) => values[name] ?? process.env[variableOf(name)];
   /** @param {string} name */
   const file = (name) => {
     const path = flag(name);
     return path && readFileSync(path);
   };
+  for (const name of ['archive', 'archive-key-file', 'archive-restore-at', 'follow'])
+    if (flag(name) === '') throw emptyError(values[name] === '' ? `--${name}` : variableOf(name));
   for (const name of Object.keys(SIDECAR_FLAGS)) {
     const [main] = name.split('-');
     if (values[name] && !flag(main)) throw new Error(`--${name} needs --${main}`);

@@ -32,6 +32,11 @@ export async function openSidecar(env, memoryBytes = MEMORY_BYTES) {
   if (url && !/^(r2|s3):\/\//.test(url)) {
     throw new Error('ARCHIVE must be r2://BINDING/PREFIX or s3://BUCKET/PREFIX');
   }
+  if (url && env.ARCHIVE_KEY === '') {
+    throw new Error(
+      "the archive's key is empty, as a variable is that was not set: give it a value, or leave it out to have no encryption",
+    );
+  }
   const follow = urls
     ? {
         upstream: new Upstream(urls.split(','), binding?.fetch.bind(binding)),

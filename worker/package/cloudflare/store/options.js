@@ -62,7 +62,8 @@ function archiveOfVariables(env) {
     url: value('ARCHIVE'),
     interval: value('ARCHIVE_INTERVAL'),
     keep: value('ARCHIVE_KEEP'),
-    key: value('ARCHIVE_KEY'),
+    // An empty key stays, so that an upload refuses it.
+    key: env.STORE_ARCHIVE_KEY ?? undefined,
     required: flag('ARCHIVE_REQUIRED'),
   });
 }
