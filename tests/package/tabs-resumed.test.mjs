@@ -22,7 +22,7 @@ const HELPERS = `
     Promise.race([work(lock), new Promise((resolve) => releases.push(resolve))]));
   const send = (type) => dispatchEvent(new PageTransitionEvent(type, { persisted: true }));
   globalThis.leave = () => (send('pagehide'), releases.splice(0).forEach((release) => release()));
-  globalThis.comeBack = () => send('pageshow');`;
+  globalThis.comeBack = () => (document.dispatchEvent(new Event('visibilitychange')), send('pageshow'));`;
 
 /** Leaves the page when it asks for the root directory for the n-th time. Returns false if it does not. */
 const leaveAt = (step, call) => `
@@ -105,6 +105,40 @@ scene(
       await outcome;
       return use('data');`);
     assert.deepEqual(keys, ['old']);
+  },
+  LONG,
+);
+
+scene(
+  'a deletion may begin as soon as a returning page is visible',
+  async (stage) => {
+    const tab = await (await Site.start(stage)).tabWith(HELPERS);
+    const keys = await tab.run(`await use('data', 'old');
+      leave();
+      Object.defineProperty(document, 'hidden', { value: false });
+      document.onvisibilitychange = () => (globalThis.outcome = kvorum.deleteDirectory('data'));
+      comeBack();
+      await outcome;
+      return use('data');`);
+    assert.deepEqual(keys, []);
+  },
+  LONG,
+);
+
+scene(
+  "the deletion of a guest's copy does not go on when its page returns",
+  async (stage) => {
+    const tab = await (await Site.start(stage)).tabWith(HELPERS);
+    const names = await tab.run(`const load = (path) => import('/node_modules/kvorum/' + path);
+      const { GuestDirectory } = await load('host/guest-directory.js');
+      const { mark, removeIn: remove } = await load('browser/directory.js');
+      const { directoryOf, namesIn } = await load('browser/files.js');
+      const { untilLeft } = await load('browser/locks.js');
+      for (const name of ['joined-a', 'a']) await mark('data', name);
+      const names = async (dir) => (leave(), comeBack(), namesIn(await directoryOf(dir)));
+      await failure(new GuestDirectory({ names, mark, remove, untilLeft }, 'data').deleteCopy());
+      return names('data');`);
+    assert.ok(names.includes('a'));
   },
   LONG,
 );

@@ -200,7 +200,7 @@ async function deleteAlone(dir) {
     // A full disk must not prevent the deletion.
     await directory.getFileHandle(DELETING, { create: true }).catch(() => {});
     await removeDirectory(dir).catch(async (error) => {
-      if (isKind(error, 'TabFrozen')) await directory.removeEntry(DELETING).catch(() => {});
+      if (isKind(error, 'TabFrozen')) await cancelDeletion(directory).catch(() => {});
       throw error;
     });
   });
@@ -228,8 +228,14 @@ async function recoverDeletion(dir) {
   if (!(await isBeingDeleted(dir))) return;
   const directory = await directoryOf(dir, false);
   // The deletion has removed all markers, so a tab of 0.6.0 has made this one, and stored new data.
-  if (await containsMarker(directory)) await directory.removeEntry(DELETING);
+  if (await containsMarker(directory)) await cancelDeletion(directory);
   else await withoutClients(dir, () => removeDirectory(dir));
+}
+
+/** @param {FileSystemDirectoryHandle} directory */
+async function cancelDeletion(directory) {
+  checkLocks();
+  await directory.removeEntry(DELETING);
 }
 
 /** @param {FileSystemDirectoryHandle} directory @returns {Promise<boolean>} at any depth */

@@ -35,13 +35,17 @@ export function checkLocks() {
  */
 export async function untilLeft(dir, work) {
   const [left, over] = [new AbortController(), new AbortController()];
+  // Work that begins in `pagehide` gets only `pageshow`. So does work that begins when the page is
+  // visible again, which may go on.
+  let wasHidden = globalThis.document?.hidden;
   const leave = (/** @type {Event} */ event) => {
+    if (event.type === 'visibilitychange') wasHidden = true;
+    if (event.type === 'pageshow' && !wasHidden) return;
     const text = `kvorum: the page was left during a change of the directory ${dir}, which may have been completed since`;
     if (/** @type {PageTransitionEvent} */ (event).persisted)
       left.abort(new EtcdError(Code.Unavailable, text));
   };
-  // Work that begins in `pagehide` gets only `pageshow`.
-  for (const type of ['pagehide', 'pageshow'])
+  for (const type of ['pagehide', 'visibilitychange', 'pageshow'])
     globalThis.addEventListener(type, leave, { signal: over.signal, capture: true });
   running.add(left.signal);
   try {

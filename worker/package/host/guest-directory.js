@@ -17,6 +17,8 @@ import { memberName, partsOfName } from '../client/member-names.js';
  * @property {(dir: string) => Promise<string[]>} names
  * @property {(dir: string, name: string) => Promise<unknown>} mark
  * @property {(dir: string, name: string) => Promise<unknown>} remove
+ * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [untilLeft] keeps `work` from
+ *   changing files after a stay in the back-forward cache
  *
  * @typedef {{ relay: string[], cluster: string, invitation?: string, user?: string }} Address
  */
@@ -181,25 +183,29 @@ export class GuestDirectory {
   }
 
   /** Deletes the member's data, and keeps the record of its invitations. */
-  async deleteCopy() {
-    // A full disk must not prevent the deletion.
-    await this.#files.mark(this.#dir, DELETING).catch(() => {});
-    await this.#remove(COPY);
-    await this.#remove(NEWER);
-    const { folder } = recordedIn(await this.#files.names(this.#dir));
-    if (folder) await this.#files.remove(this.#dir, folder);
-    await this.#files.remove(this.#dir, DELETING);
+  deleteCopy() {
+    return this.#untilLeft(async () => {
+      // A full disk must not prevent the deletion.
+      await this.#files.mark(this.#dir, DELETING).catch(() => {});
+      await this.#remove(COPY);
+      await this.#remove(NEWER);
+      const { folder } = recordedIn(await this.#files.names(this.#dir));
+      if (folder) await this.#files.remove(this.#dir, folder);
+      await this.#files.remove(this.#dir, DELETING);
+    });
   }
 
   /** Gives up the member's data like `deleteCopy`, but leaves its folder as it is. */
-  async setCopyAside() {
-    await this.#remove(COPY);
-    const { folder } = recordedIn(await this.#files.names(this.#dir));
-    if (!folder) return;
-    await this.#files.mark(this.#dir, folder + KEPT);
-    console.warn(
-      `kvorum: the cluster no longer has this member, and may lack some of its changes. Its copy is kept in ${this.#dir}/${folder}`,
-    );
+  setCopyAside() {
+    return this.#untilLeft(async () => {
+      await this.#remove(COPY);
+      const { folder } = recordedIn(await this.#files.names(this.#dir));
+      if (!folder) return;
+      await this.#files.mark(this.#dir, folder + KEPT);
+      console.warn(
+        `kvorum: the cluster no longer has this member, and may lack some of its changes. Its copy is kept in ${this.#dir}/${folder}`,
+      );
+    });
   }
 
   /** Completes a deletion that a crash has cut off. */
@@ -209,19 +215,28 @@ export class GuestDirectory {
   }
 
   /** Deletes the member's data, which frees the directory for a member with any invitation. */
-  async wipe() {
-    await this.deleteCopy();
-    await this.#remove(USED);
+  wipe() {
+    return this.#untilLeft(async () => {
+      await this.deleteCopy();
+      await this.#remove(USED);
+    });
   }
 
   /** Deletes all that the guest has made. */
-  async clear() {
-    await this.wipe();
-    for (const mark of await this.#find(/~kept$/)) {
-      await this.#files.remove(this.#dir, mark.slice(0, -KEPT.length));
-      await this.#files.remove(this.#dir, mark);
-    }
-    await this.#remove(JOINED);
+  clear() {
+    return this.#untilLeft(async () => {
+      await this.wipe();
+      for (const mark of await this.#find(/~kept$/)) {
+        await this.#files.remove(this.#dir, mark.slice(0, -KEPT.length));
+        await this.#files.remove(this.#dir, mark);
+      }
+      await this.#remove(JOINED);
+    });
+  }
+
+  /** @param {() => Promise<void>} work */
+  #untilLeft(work) {
+    return this.#files.untilLeft?.(this.#dir, work) ?? work();
   }
 
   /** @param {RegExp} pattern */
