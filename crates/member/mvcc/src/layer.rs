@@ -85,11 +85,11 @@ impl Layer {
     }
 
     /// Whether an [erasure](crate::erasure) removes a key from the base. That also pays off for a
-    /// very long key whose tombstone stays, because an inner page of the index would hold a whole
-    /// copy of the key between its two versions.
+    /// long key whose tombstone stays, because the index would otherwise be rewritten with both of
+    /// its versions, and an inner page would hold a whole copy of the key between them.
     pub(crate) fn is_erasable(&self, key: &[u8], main: i64) -> bool {
         self.version(key, main).is_some_and(|newest| {
-            is_purgeable(newest, main) || !newest.is_live() && key.len() > SHARED_PAGE_BYTES
+            is_purgeable(newest, main) || !newest.is_live() && long_key_bytes(key) > 0
         })
     }
 

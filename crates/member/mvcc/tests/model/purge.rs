@@ -10,7 +10,8 @@ use mvcc::testing::MemWorker;
 use mvcc::{Revision, Store};
 use proptest::prelude::*;
 
-const KEYS: [&[u8]; 3] = [b"a", b"b", b"c"];
+const LONG_KEY: &[u8] = &[b'c'; 100];
+const KEYS: [&[u8]; 3] = [b"a", b"b", LONG_KEY];
 const LARGE_BYTES: usize = 3000;
 
 /// A row or a version: its revision, its key, and whether it is live.
@@ -126,6 +127,20 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_stuck_flush_erases_a_long_key_whose_tombstone_is_at_the_compact_revision() {
+    let mut store = Store::new();
+    let mut worker = MemWorker::default();
+    write(&mut store, LONG_KEY, Some(1));
+    flush(&mut worker, &mut store);
+    write(&mut store, LONG_KEY, None);
+    worker.freeze(&mut store);
+    store.compact(3).unwrap();
+    worker.refreeze(&mut store, Omits::Deleted);
+    worker.flush(&mut store, 1);
+    assert_eq!(changes(&store), [(3, Bytes::from_static(LONG_KEY), false)].into());
 }
 
 #[test]
