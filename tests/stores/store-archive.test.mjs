@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
+import { startBucket } from '../lib/archive.mjs';
 import { scene } from '../lib/scene.mjs';
 import { Stores } from '../lib/stores.mjs';
 import { sleep } from '../lib/until.mjs';
@@ -89,6 +90,24 @@ scene('an archive undoes a deletion and a wrong restore', async (stage) => {
   await restore('c', { at: 3 });
   assert.equal((await c.get('session')).count, 0);
   assert.equal((await c.get('session', { revision: 3 })).kvs[0].value, 'first');
+});
+
+scene('a store without its key archives nothing in the clear', async (stage) => {
+  // The bucket in memory would not outlast a deployment.
+  const keyless = { ...(await startBucket(stage)), STORE_ARCHIVE: 's3://bucket/stores' };
+  const vars = { ...keyless, STORE_ARCHIVE_KEY: 'k'.repeat(32) };
+  const stores = await Stores.start(stage, { main, vars });
+  const [a, fresh] = ['a', 'fresh'].map((name) => stores.client(name));
+  await a.put('k', 'first');
+  await a.destroy();
+  await stores.deploy({ vars: keyless });
+  await a.put('k', 'second');
+  await assert.rejects(a.archive(), /is encrypted, and this member has no key/);
+  await stores.deploy({ vars: { ...keyless, STORE_ARCHIVE_KEY: '' } });
+  await fresh.put('k', 'v');
+  await assert.rejects(fresh.archive(), /key is empty/);
+  await stores.deploy({ vars });
+  await a.archive();
 });
 
 scene('a deletion uploads every write that the store has acknowledged', async (stage) => {

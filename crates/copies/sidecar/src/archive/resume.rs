@@ -9,6 +9,7 @@ use futures_util::StreamExt as _;
 
 use super::compare::{Verdict, compare_all, compare_part};
 use super::history::confirmed_status;
+use super::objects::Archive;
 use super::settings::Settings;
 use super::verify::is_damage;
 use super::writer::{Superseded, Writer};
@@ -60,16 +61,30 @@ pub(super) async fn check_owner(settings: &Settings, member: &Member, cluster: &
         settings.archive.url,
         others.join(", ")
     );
-    let archive = &settings.archive;
-    if archive.key.is_none()
-        && others.contains(&origin)
-        && let Some(&(state, marker)) = archive.states(&origin).await?.states.last()
-        && let Err(error) = archive.read(&origin, Name::End(state, marker)).await
+    if others.contains(&origin) {
+        check_key(&settings.archive, &[origin]).await?;
+    }
+    Ok(())
+}
+
+/// Fails if this member has no key, and the newest full state of these clusters is encrypted.
+pub(super) async fn check_key(archive: &Archive, clusters: &[String]) -> Result<()> {
+    if archive.key.is_some() {
+        return Ok(());
+    }
+    let mut states = Vec::new();
+    for cluster in clusters {
+        states.extend(archive.states(cluster).await?.states.pop().map(|last| (cluster, last)));
+    }
+    let newest = states.into_iter().max_by_key(|(_, (_, marker))| marker.time_ms);
+    if let Some((cluster, (state, marker))) = newest
+        && let Err(error) = archive.read(cluster, Name::End(state, marker)).await
     {
         ensure!(
             !matches!(error.downcast_ref(), Some(Invalid::KeyMissing)),
-            "{} is encrypted, and this member has no key, so it archives nothing. Start it with \
-             --archive-key-file, or set --archive to another directory or prefix",
+            "{} is encrypted, and this member has no key, so it archives nothing. Give it the key \
+             (--archive-key-file, or STORE_ARCHIVE_KEY for a store on Cloudflare), or choose \
+             another directory or prefix as the archive",
             archive.url
         );
         if !is_damage(&error) {

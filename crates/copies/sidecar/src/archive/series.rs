@@ -24,7 +24,7 @@ use archive::{ChangesName, Moment, Name, Part, PartSplitter, RestorePoint, Unver
 use tracing::warn;
 
 use super::history::{confirmed_status, read_history, status};
-use super::resume::{End, Known, check_owner, find_end};
+use super::resume::{End, Known, check_key, check_owner, find_end};
 use super::samples::Samples;
 use super::settings::Settings;
 use super::upkeep::Upkeep;
@@ -104,8 +104,13 @@ impl Series {
         }
         let catalog = settings.archive.catalog(&cluster, RestorePoint::Newest).await?;
         let newest = RestorePoint::Newest.state(&catalog);
-        if newest.is_none() && predecessors == Predecessors::Origin {
-            check_owner(settings, member, &cluster).await?;
+        let archive = &settings.archive;
+        match (newest, predecessors) {
+            (None, Predecessors::Origin) => check_owner(settings, member, &cluster).await?,
+            (None, Predecessors::Any) if archive.key.is_none() => {
+                check_key(archive, &archive.clusters().await?).await?;
+            }
+            _ => {}
         }
         let writer = Writer::probe(&settings.archive, cluster).await?;
         let End { next, is_verified, damage } = find_end(&writer, member, &catalog, known).await?;
