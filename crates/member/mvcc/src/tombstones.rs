@@ -19,6 +19,9 @@ const MEASURED_KEYS: usize = 20_000;
 /// The bytes of values that are read for a lease. Its further keys count even if they have left it.
 const MEASURED_VALUE_BYTES: usize = 16 * 1024 * 1024;
 
+/// The keys that are looked up for a lease. Its further keys count even if they are deleted.
+const MEASURED_LEASE_KEYS: u64 = 5000;
+
 /// The tombstones of some deletions, compared with the space that there is for them.
 #[derive(Clone, Copy, Debug)]
 pub struct Tombstones {
@@ -75,6 +78,7 @@ impl Tombstones {
         let mut after = Bytes::new();
         while let Some(key) = store.next_in_lease_index(lease, &after)?.filter(|_| self.fit()) {
             let counts = match budget.is_spent() {
+                _ if self.keys >= MEASURED_LEASE_KEYS => true,
                 true => store.live_version(&key, store.revision)?.is_some(),
                 false => store.is_attached(&key, lease, &mut budget)?,
             };

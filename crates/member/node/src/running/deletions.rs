@@ -232,8 +232,11 @@ fn measured_bytes(local: &Local, store: &Store, space: &Space) -> Option<u64> {
     let base = store.base()?;
     let steps = free - free % base.growth().max(1);
     let unused = base.size() - base.size_in_use();
-    let bytes = steps.saturating_add(unused + local.config.limits.reserve_bytes());
-    let bytes = bytes.max(DELETED_BYTES_MIN);
+    // The file's unused pages may be the released reserve, and a flush needs copies of pages.
+    let bytes = steps.saturating_add((unused + local.config.limits.reserve_bytes()) / 2);
+    // Earlier changes need their share. A single key always fits, so that locks are released.
+    let unflushed = store.unflushed_bytes() as u64;
+    let bytes = bytes.max(DELETED_BYTES_MIN).saturating_sub(unflushed).max(1);
     (bytes / TOMBSTONE_ROWS < store.bytes()).then_some(bytes)
 }
 

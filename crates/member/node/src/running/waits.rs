@@ -17,6 +17,12 @@ use crate::state::replicated::Replicated;
 const UNARCHIVED: &str = "kvorum: the history is compacted, but stays on disk until the archive \
     has it, or space runs short. `endpoint status` shows the state of the archive";
 
+const UNFLUSHED: &str = "kvorum: the history is compacted, but the disk has no space to store \
+    that. Delete more keys and compact again, or add space";
+
+/// The time for which a physical compaction waits for a stuck flush.
+const STUCK_FLUSH_WAIT_MS: u64 = 20_000;
+
 impl Running {
     /// Answers the callers whose condition holds, or whose deadline has passed.
     pub(super) fn answer_waits(&mut self, local: &mut Local, state: &Replicated) {
@@ -53,6 +59,12 @@ impl Running {
                         || local.now() >= applied_at + ARCHIVE_WAIT_MS)
                 {
                     return Some(Err(Error::Other(Code::FailedPrecondition, UNARCHIVED.into())));
+                }
+                if !state.is_purged(revision)
+                    && self.space.disk.is_long_stuck()
+                    && local.now() >= applied_at + STUCK_FLUSH_WAIT_MS
+                {
+                    return Some(Err(Error::Other(Code::ResourceExhausted, UNFLUSHED.into())));
                 }
                 let header = ResponseHeader { revision: state.store.revision(), ..<_>::default() };
                 (state.is_purged(revision) && !self.scheduler.has_freed)
