@@ -386,6 +386,10 @@ export class Host {
     return member ? { bytes: member.storeBytes(), compactRevision: member.compactRevision() } : undefined;
   }
 
+  get module() {
+    return this.#module;
+  }
+
   get revision() {
     return this.#isModuleBroken ? undefined : this.#member?.revision();
   }

@@ -66,11 +66,11 @@ export class Repeats {
   #process = crypto.getRandomValues(new Uint32Array(1))[0] || 1;
   #load;
   #object;
-  /** @type {RunningWrites | undefined} */
-  #writes;
+  /** @type {WeakMap<Wasm, RunningWrites>} weak, so that a broken instance can be collected */
+  #writes = new WeakMap();
 
   /**
-   * @param {() => Wasm | Promise<Wasm>} load returns the same instance each time
+   * @param {() => Wasm | Promise<Wasm>} load returns the same instance until that breaks
    * @param {string} [object] the name of a member on Cloudflare, by which clients can reach it
    */
   constructor(load, object) {
@@ -89,13 +89,17 @@ export class Repeats {
     const head = body.slice(0, HEAD_CHARACTERS);
     if (!WRITES.test(path) || !splitId(head).id) return call();
     const wasm = await this.#load();
+    // The member of a broken instance fails the call.
+    if (wasm.hasCrashed) return call();
     const refusal = wasm.refusalOf(this.#process, head);
     if (refusal)
       return { code: 0, text: JSON.stringify({ ...JSON.parse(refusal), member: this.#object }) };
-    if (!this.#writes) {
+    let writes = this.#writes.get(wasm);
+    if (!writes) {
       const table = new wasm.RecentWrites(this.#object !== undefined);
-      this.#writes = new RunningWrites((use) => use(table, wasm));
+      writes = new RunningWrites((use) => use(table, wasm));
+      this.#writes.set(wasm, writes);
     }
-    return this.#writes.once([path, token], body, call, signal);
+    return writes.once([path, token], body, call, signal);
   }
 }

@@ -28,7 +28,8 @@ export function hostWithServices(wasm, options, loop, emit) {
     if (message.type === 'answer') services.hear(message);
     else emit(message);
   });
-  const repeats = new Repeats(() => wasm, options.member);
+  // A closure over `wasm` would keep a broken instance in memory after the host has dropped it.
+  const repeats = new Repeats(() => host.module, options.member);
   const services = new Services(host, repeats, (/** @type {any} */ call) =>
     snapshot(loadSidecar, call, 'json', () => loop.nextStep()),
   );
