@@ -116,13 +116,13 @@ scene('a wiped cluster is gone, and nothing starts by itself', async (stage) => 
   await deed(page, 'wipe').getByRole('button', { name: 'Wipe' }).click();
   await dialog.getByRole('button', { name: 'Wipe it' }).click();
   for (const name of MEMBERS) await page.member(name, { role: 'stopped', place: /runs nowhere/ });
-  const left = await page.page.evaluate(async () => {
+  const left = () => page.page.evaluate(async () => {
     const top = await (await navigator.storage.getDirectory()).getDirectoryHandle('kvorum');
     const names = [];
     for await (const name of top.keys()) names.push(name);
     return names;
   });
-  assert.deepEqual(left, []);
+  await until('the files to be gone', async () => (await left()).length === 0);
   await sleep(2500);
   for (const name of MEMBERS) await page.member(name, { role: 'stopped', place: /runs nowhere/ });
   for (const name of MEMBERS) await page.press(name, 'Run here');
