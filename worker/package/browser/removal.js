@@ -15,8 +15,8 @@
 const WORKER_MS = 5000;
 
 /**
- * Empties an open file durably. A log is refused if a crash leaves a segment empty, but not an
- * older one.
+ * Empties an open file durably. Recovery accepts empty segments only at the start of a log, so each
+ * must be empty on disk before the next is emptied.
  *
  * @param {{ truncate(size: number): void, flush(): void }} handle
  */
