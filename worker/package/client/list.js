@@ -27,7 +27,7 @@ const FIRST_PAGE_KEYS = 64;
 const STEP = 8;
 // The byte 0. As a key it is the first of all, and as the end of a range it means no end.
 const ZERO = new Uint8Array(1);
-// The revision that marks a first page: see crates/member/node/src/maintenance/retention.rs.
+// The revision that marks a first page: see crates/member/node/src/retention/mod.rs.
 const NEWEST = -1;
 
 /**

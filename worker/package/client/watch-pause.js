@@ -1,5 +1,5 @@
 // Pauses the stream of a watch whose reader is busy. The member of `openStore` then keeps the history
-// that the watch needs: see crates/member/node/src/maintenance/paused_watches.rs.
+// that the watch needs: see crates/member/node/src/retention/paused_watches.rs.
 
 import { REAL_TIME } from './time.js';
 

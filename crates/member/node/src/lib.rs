@@ -28,44 +28,61 @@
 //! | `maintenance` | flushes, snapshots, the expiry of leases, and comparisons |
 //! | `local` | the clock, the outbox and the phase of this member |
 
+mod apply;
 mod auth;
 mod clients;
-mod config;
+mod clock;
+mod comparison;
 mod consensus;
+mod directories;
 mod formation;
-mod io;
+mod host;
+mod identity;
+mod jobs;
+mod leases;
 mod local;
-mod maintenance;
+mod members;
 mod node;
 mod peers;
+mod proposals;
+mod reads;
+mod requests;
+mod retention;
+mod rng;
 mod running;
+mod slot;
+mod snapshots;
+mod sorted;
+mod space;
 mod state;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod waiting;
+mod writes;
 
 pub use api::noise::Entropy;
 pub use auth::{Hashing, SignedTokens};
-pub use clients::waiting::SLOWEST_BYTES_PER_MS;
-pub use config::{
+pub use comparison::{Outcome, Verdict};
+pub use directories::{converted, from_etcd, restored};
+pub use host::advice::Advice;
+pub use host::config::{
     Config, DEFAULT_TOKEN, DeletionLimit, LinkId, LinkKind, Logins, MembershipConfig, StartError,
     StorageLimits, Timing, Urls,
 };
-pub use formation::{converted, from_etcd, restored};
-pub use io::{Input, Output};
-pub use local::advice::Advice;
-pub use local::notice::Notice;
-pub use local::rng::splitmix64;
-pub use local::status::{Counts, LeaseCounts};
-pub use maintenance::comparison::{Outcome, Verdict};
-pub use maintenance::holds::Holder;
-pub use maintenance::schedule::{Retention, Upkeep};
+pub use host::io::{Input, Output};
+pub use host::notice::Notice;
+pub use host::status::{Counts, LeaseCounts};
+pub use identity::{DirectoryOwner, generation, owner};
 pub use node::{FinalFlush, InitialCheck, Node};
 pub use peers::cipher::Cipher;
-pub use peers::identity::{DirectoryOwner, generation, owner};
 pub use peers::summary::{FrameSummary, summarize};
-pub use running::RESERVE_SESSION;
-pub use running::repeats::REPEAT_MS;
+pub use rng::splitmix64;
+pub use space::holds::Holder;
 pub use state::level::LEVEL;
+pub use state::schedule::{Retention, Upkeep};
+pub use waiting::SLOWEST_BYTES_PER_MS;
+pub use writes::quota::RESERVE_SESSION;
+pub use writes::repeats::REPEAT_MS;
 
 /// A hash that stands for a key, which may be large.
 fn fingerprint(key: &[u8]) -> u64 {

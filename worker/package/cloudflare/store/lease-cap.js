@@ -11,7 +11,7 @@ import { parseRequest } from './calls.js';
 
 /**
  * The number of leases at which new keys are refused. It must be below `SLEEPING_TTL_LEASES` in
- * crates/member/node/src/running/writes.rs, which bounds the memory.
+ * crates/member/node/src/writes/writer.rs, which bounds the memory.
  */
 const NEW_KEY_LEASES = 100_000;
 

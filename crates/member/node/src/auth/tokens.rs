@@ -6,7 +6,7 @@ use api::Result;
 use api::noise::Entropy;
 
 use super::AuthInfo;
-use crate::local::clock::Time;
+use crate::clock::Time;
 
 /// Creates and verifies tokens that contain their user, such as JWTs. The host implements this,
 /// because they expire by the wall clock, which a node cannot read.

@@ -15,7 +15,7 @@ use api::{Bytes, Error, Message, Result, limits};
 use mvcc::KeyRange;
 
 use super::grants::Grants;
-use crate::state::sorted;
+use crate::sorted;
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Users {

@@ -16,8 +16,8 @@ use api::session::ServerMessage;
 use litemap::LiteMap;
 
 use crate::clients::caller::Origin;
-use crate::config::LinkId;
-use crate::io::Output;
+use crate::host::config::LinkId;
+use crate::host::io::Output;
 
 /// The bytes that one turn may send to each [`Origin`]: a link, or the clients in this process.
 const TURN_BYTES: usize = api::limits::PIECE_BYTES;

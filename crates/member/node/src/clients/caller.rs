@@ -3,7 +3,7 @@
 use api::identity::RaftId;
 use api::sidecar::SessionAnswer;
 
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 
 /// The session in which a member passes on requests that are meant for this one. In its other
 /// session it asks this member as its leader.
@@ -17,7 +17,7 @@ pub(crate) enum Origin {
     /// Behind a relay, which this member reaches by this connection.
     Link(LinkId),
     /// Through another member, which forwards its clients' requests: see
-    /// [`leader_requests`](crate::clients::leader_requests).
+    /// [`leader_requests`](crate::waiting::leader_requests).
     Member(RaftId),
 }
 

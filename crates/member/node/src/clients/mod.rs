@@ -8,10 +8,5 @@
 pub(crate) mod backlog;
 pub(crate) mod caller;
 pub(crate) mod header_fields;
-pub(crate) mod leader_requests;
-pub(crate) mod member_list;
-pub(crate) mod paged_read;
 pub(crate) mod sessions;
 pub(crate) mod sidecar;
-pub(crate) mod waiting;
-pub(crate) mod watches;

@@ -10,9 +10,9 @@ use litemap::LiteMap;
 
 use crate::clients::backlog::{Backlog, server_frame};
 use crate::clients::caller::{Origin, SessionAddress};
-use crate::config::LinkId;
-use crate::io::Output;
-use crate::local::outbox::Outbox;
+use crate::host::config::LinkId;
+use crate::host::io::Output;
+use crate::host::outbox::Outbox;
 
 /// All sessions. The node numbers them itself, because two links may use the same id.
 #[derive(Default)]

@@ -13,10 +13,10 @@ use api::{Code, Error, Result};
 use mvcc::check;
 
 use crate::clients::caller::Caller;
-use crate::io::Output;
+use crate::host::io::Output;
 use crate::local::Local;
-use crate::maintenance::holds::awaits_archive;
-use crate::maintenance::space::Space;
+use crate::space::Space;
+use crate::space::holds::awaits_archive;
 use crate::state::followed::Followed;
 use crate::state::replicated::Replicated;
 

@@ -14,8 +14,8 @@ use std::collections::VecDeque;
 
 use api::identity::RaftId;
 
-use crate::config::StorageLimits;
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::StorageLimits;
 
 /// The estimated bytes that the log writes for a command besides its payload: headers, checksums, a
 /// hard state.

@@ -12,15 +12,8 @@
 
 pub(crate) mod admission;
 pub(crate) mod catch_up;
-pub(crate) mod command;
-pub(crate) mod committed;
-pub(crate) mod dedup;
-pub(crate) mod elections;
 pub(crate) mod guard;
 pub(crate) mod log;
-pub(crate) mod log_tail;
-pub(crate) mod proposals;
 pub(crate) mod raft_node;
-pub(crate) mod read_index;
 pub(crate) mod request_id;
 pub(crate) mod unsynced;

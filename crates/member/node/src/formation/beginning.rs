@@ -1,12 +1,13 @@
 //! Checks that two directories begin alike: both empty, or both with the same
-//! [backup](super::restored). Otherwise their members would agree on a log, but differ in data.
+//! [backup](crate::directories::restored). Otherwise their members would agree on a log, but differ
+//! in data.
 
 use api::Message;
 use mvcc::Store;
 use sha2::{Digest, Sha256};
 
-use super::restored::digest_in;
 use crate::auth::Users;
+use crate::directories::restored::digest_in;
 
 /// A digest of all that a restored store holds besides its rows. It is never 0.
 pub(crate) fn digest_of_rest(store: &Store, users: &Users) -> u64 {

@@ -6,8 +6,8 @@ use api::bootstrap::{Ballot, Proposal, Vote};
 use api::identity::Formation;
 use litemap::LiteMap;
 
+use crate::clock::Time;
 use crate::formation::cluster_search::ClusterSearch;
-use crate::local::clock::Time;
 
 /// The delay before a ballot without a majority is retried.
 const RETRY_MS: u64 = 500;

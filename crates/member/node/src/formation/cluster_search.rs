@@ -17,7 +17,7 @@ use api::identity::{ClusterId, Formation};
 use api::limits::MEMBERS;
 use litemap::LiteMap;
 
-use crate::local::clock::Time;
+use crate::clock::Time;
 
 /// What an empty member has found out about the other initial members.
 #[derive(Default)]

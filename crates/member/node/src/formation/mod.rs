@@ -9,6 +9,3 @@
 pub(crate) mod beginning;
 pub(crate) mod bootstrap;
 pub(crate) mod cluster_search;
-pub mod converted;
-pub mod from_etcd;
-pub mod restored;

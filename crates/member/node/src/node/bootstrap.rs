@@ -5,11 +5,11 @@ use api::frame::{Hello, PeerBody};
 use api::identity::{ClusterId, Formation};
 
 use super::{Node, Stage};
-use crate::config::LinkId;
 use crate::formation::bootstrap::{Connectivity, Outcome};
 use crate::formation::cluster_search::ClusterSearch;
+use crate::host::config::LinkId;
+use crate::host::phase::Phase;
 use crate::local::Local;
-use crate::local::phase::Phase;
 
 /// The number of election timeouts for which a majority waits for the other initial members before
 /// it forms the cluster without them.

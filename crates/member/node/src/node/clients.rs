@@ -9,10 +9,10 @@ use super::{InitialCheck, Node};
 use crate::clients::caller::{Caller, Origin, SessionAddress};
 use crate::clients::sessions::lost;
 use crate::clients::sidecar::{SESSION, Sidecar};
-use crate::config::LinkId;
-use crate::io::Output;
-use crate::local::phase::Phase;
-use crate::running::Frontend;
+use crate::host::config::LinkId;
+use crate::host::io::Output;
+use crate::host::phase::Phase;
+use crate::requests::Frontend;
 
 /// The session in which the sidecar makes its own calls.
 const SIDECAR: SessionAddress = SessionAddress::host(SESSION);

@@ -5,7 +5,7 @@ use api::frame::{PeerBody, Route};
 use api::member_keys::PublicKey;
 
 use super::Node;
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 use crate::peers::handshake::route_by_name;
 use crate::peers::noise;
 

@@ -2,8 +2,8 @@
 //! asks for one from time to time, and for a last one after the member has left.
 
 use super::Node;
-use crate::io::{Input, Output};
-use crate::local::phase::Phase;
+use crate::host::io::{Input, Output};
+use crate::host::phase::Phase;
 
 /// The next step of the flush after a member has left.
 #[derive(Debug)]

@@ -6,11 +6,11 @@ use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
 use api::member_keys::{PublicKey, Roster};
 
 use super::Node;
-use crate::config::{LinkId, Urls};
 use crate::consensus::raft_node::RaftNode;
-use crate::local::notice::Notice;
-use crate::local::outbox::OnDurable;
-use crate::local::phase::Phase;
+use crate::host::config::{LinkId, Urls};
+use crate::host::notice::Notice;
+use crate::host::outbox::OnDurable;
+use crate::host::phase::Phase;
 use crate::peers::handshake::{Action, Handshaker, is_for};
 use crate::peers::rosters::Rosters;
 

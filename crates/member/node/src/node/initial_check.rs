@@ -1,4 +1,4 @@
-//! The [comparison](crate::maintenance::comparison) after a start. The disks of other members may
+//! The [comparison](crate::comparison) after a start. The disks of other members may
 //! have been rolled back while this one was down, and raft cannot notice that if the terms happen
 //! to agree. For the same reason, a member compares its data when it learns that a peer has started
 //! again.
@@ -10,8 +10,8 @@
 use api::identity::RaftId;
 
 use super::{Node, Stage};
+use crate::host::phase::Phase;
 use crate::local::Local;
-use crate::local::phase::Phase;
 
 /// Whether a member holds back its clients until its data is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

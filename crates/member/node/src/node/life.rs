@@ -1,9 +1,9 @@
 //! The phases of a node: it starts, forms or joins its cluster, runs, and leaves.
 
 use super::{Node, Stage};
-use crate::io::Output;
-use crate::local::outbox::OnDurable;
-use crate::local::phase::Phase;
+use crate::host::io::Output;
+use crate::host::outbox::OnDurable;
+use crate::host::phase::Phase;
 use crate::running::Running;
 
 /// How long a leaving member waits for its leadership transfer.

@@ -13,9 +13,9 @@ use super::Node;
 use super::removal::reason_of_relay;
 use crate::clients::caller::{Origin, SessionAddress};
 use crate::clients::sessions::lost;
-use crate::config::{LinkId, LinkKind};
+use crate::host::config::{LinkId, LinkKind};
+use crate::host::phase::Phase;
 use crate::local::Local;
-use crate::local::phase::Phase;
 
 impl Node {
     pub(super) fn link_up(&mut self, link: LinkId, kind: LinkKind) {

@@ -6,9 +6,9 @@ use api::kv::{PutRequest, RangeRequest, RequestOp, TxnRequest};
 use api::session::Request;
 use mvcc::{Budget, KeyRange, Store};
 
-use crate::maintenance::schedule::{EXPIRY_BATCH, Schedule};
-use crate::running::SLEEPING_TTL_LEASES;
 use crate::state::replicated::Replicated;
+use crate::state::schedule::{EXPIRY_BATCH, Schedule};
+use crate::writes::writer::SLEEPING_TTL_LEASES;
 
 /// The keys that are looked up for one request. One with more waits for all overdue leases.
 const LOOKUPS: usize = 512;

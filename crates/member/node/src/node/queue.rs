@@ -9,7 +9,7 @@ use api::session::ClientMessage;
 use super::overdue::Awaited;
 use super::{InitialCheck, Node};
 use crate::clients::caller::SessionAddress;
-use crate::local::clock::Time;
+use crate::clock::Time;
 
 /// A client's message that waits.
 pub(super) struct Queued {

@@ -13,7 +13,7 @@ use api::identity::{Boot, HistoryOrigin};
 use api::member_keys::PublicKey;
 
 use super::Node;
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 use crate::peers::past::{can_compare_boot, can_compare_entries, lacks_boot, lacks_entries};
 use crate::running::Running;
 

@@ -6,11 +6,11 @@ use api::identity::RaftId;
 use api::report::{MemberReport, Role};
 
 use super::{Node, Stage};
-use crate::consensus::log_tail;
-use crate::local::notice::Notice;
-use crate::local::phase::Phase;
-use crate::local::status::Counts;
-use crate::maintenance::comparison::Outcome;
+use crate::comparison::Outcome;
+use crate::host::notice::Notice;
+use crate::host::phase::Phase;
+use crate::host::status::Counts;
+use crate::state::log_tail;
 
 impl Node {
     /// The counters for metrics. They are cheap to read.

@@ -1,5 +1,5 @@
 //! A member that sleeps: it is the only one of its cluster, and its host may stop it whenever it
-//! has nothing to do. Its leases end by the wall clock ([`crate::maintenance::schedule`]), so a
+//! has nothing to do. Its leases end by the wall clock ([`crate::state::schedule`]), so a
 //! client's message may find some of them overdue:
 //!
 //! ```text
@@ -17,11 +17,11 @@ use wal::Recovered;
 
 use super::overdue::Awaited;
 use super::{Node, Stage};
-use crate::config::{Config, StartError};
-use crate::local::phase::Phase;
-use crate::local::policies::Policies;
-use crate::maintenance::schedule::{Retention, Upkeep};
-use crate::running::makes_room_for;
+use crate::host::config::{Config, StartError};
+use crate::host::phase::Phase;
+use crate::host::policies::Policies;
+use crate::state::schedule::{Retention, Upkeep};
+use crate::writes::quota::makes_room_for;
 
 /// The time for which a write, and all requests behind it, may wait for room in the quota.
 const ROOM_WAIT_MS: u64 = 100;

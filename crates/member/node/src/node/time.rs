@@ -1,8 +1,8 @@
 //! Derives raft's ticks, deadlines and the next wake-up from the clock of the host.
 
 use super::{Node, Stage};
-use crate::local::clock::Time;
-use crate::local::phase::Phase;
+use crate::clock::Time;
+use crate::host::phase::Phase;
 
 impl Node {
     /// The time by which the host has to pass [`Input::Tick`](crate::Input::Tick), if nothing else

@@ -7,8 +7,8 @@ use api::member_keys::{PublicKey, Roster};
 use api::noise::OrderedSession;
 
 use super::Node;
-use crate::config::LinkId;
-use crate::io::Output;
+use crate::host::config::LinkId;
+use crate::host::io::Output;
 
 impl Node {
     /// Takes the roster from the replicated state, if the members have changed.

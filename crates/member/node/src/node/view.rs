@@ -11,10 +11,10 @@ use mvcc::{Budget, HistoryCursor};
 use raft::eraftpb::EntryType;
 
 use super::{Node, Stage};
-use crate::consensus::committed::command_of;
+use crate::apply::committed::command_of;
 use crate::consensus::raft_node::RaftNode;
-use crate::maintenance::holds::is_tight;
 use crate::peers::memory_snapshot::MemorySnapshot;
+use crate::space::holds::is_tight;
 use crate::testing::{LogView, MemberChange, MemberView, RaftView};
 
 impl Node {

@@ -19,7 +19,7 @@ use api::Message as _;
 use api::frame::{PeerBody, Route};
 use api::noise::{Entropy, Initiator, Responder, Session};
 
-use crate::local::clock::Time;
+use crate::clock::Time;
 
 /// The minimum time between two handshakes of a channel.
 const RETRY_MS: u64 = 300;

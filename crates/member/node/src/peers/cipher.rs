@@ -10,7 +10,7 @@
 //! ```
 //!
 //! The key of a cluster never changes, and invitation links contain it. Whoever has seen such a
-//! link is only kept out by the [keys of the members](crate::peers::private_key).
+//! link is only kept out by the [keys of the members](crate::identity::private_key).
 
 use api::Message as _;
 use api::frame::{Frame, Route};

@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use api::frame::PeerBody;
 use api::limits::{FRAME_BYTES, LINK_IDLE_MS};
 
-use crate::local::clock::Time;
+use crate::clock::Time;
 
 /// The most bodies that count as in flight. A peer whose disk is stuck sends no receipts.
 const COUNTED_BODIES: usize = 1024;

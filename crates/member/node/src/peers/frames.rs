@@ -4,10 +4,10 @@ use api::frame::PeerBody;
 use api::identity::{Boot, RaftId};
 
 use super::{Peer, Peers, summary};
-use crate::config::{LinkId, LinkKind};
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::{LinkId, LinkKind};
+use crate::identity::Identity;
 use crate::peers::fragments::Fragments;
-use crate::peers::identity::Identity;
 
 impl Peers {
     /// Passes the frames with a body to `send`. Returns `None` if the peer is not connected.

@@ -5,8 +5,8 @@ use api::identity::{Boot, RaftId};
 use api::noise::OrderedSession;
 
 use super::Peers;
-use crate::config::{LinkId, LinkKind};
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::{LinkId, LinkKind};
 
 /// A connection to a peer or a relay.
 pub(super) struct Link {

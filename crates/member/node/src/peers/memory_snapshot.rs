@@ -4,7 +4,7 @@
 use super::Peers;
 use super::channel::Sending;
 use super::noise::ChannelId;
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 
 /// The keys and nonces with which a member was about to send.
 pub struct MemorySnapshot {

@@ -18,21 +18,18 @@
 //! This file has the list of peers. The other methods of [`Peers`] are in `links`, `relay_session`,
 //! `handshake/table` and `frames`.
 
-pub(crate) mod boots;
 mod budget;
 pub(crate) mod channel;
 pub(crate) mod cipher;
 mod fragments;
 mod frames;
 pub(crate) mod handshake;
-pub(crate) mod identity;
 mod links;
 #[cfg(feature = "testing")]
 pub(crate) mod memory_snapshot;
 pub(crate) mod noise;
 pub(crate) mod past;
 mod peer;
-pub(crate) mod private_key;
 mod quiet;
 mod relay_session;
 pub(crate) mod rosters;
@@ -46,14 +43,14 @@ use api::identity::{Boot, RaftId};
 use api::report::{LinkState, PeerReport};
 use litemap::LiteMap;
 
-use crate::config::LinkId;
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::LinkId;
+use crate::identity::private_key::Keys;
 use crate::peers::cipher::Cipher;
 pub(crate) use crate::peers::handshake::state::{Handshake, Opening};
 use crate::peers::links::Link;
 use crate::peers::noise::Noise;
 pub(crate) use crate::peers::peer::{ActivePeer, Peer};
-use crate::peers::private_key::Keys;
 use crate::peers::rosters::Rosters;
 
 /// The maximum number of peers, including unknown ones.

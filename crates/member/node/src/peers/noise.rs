@@ -16,10 +16,10 @@ use api::member_keys::{PublicKey, digest};
 use api::noise::{self, Entropy, Responder};
 use litemap::LiteMap;
 
-use crate::config::LinkId;
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::LinkId;
+use crate::identity::private_key::Keys;
 use crate::peers::channel::Channel;
-use crate::peers::private_key::Keys;
 
 /// The number of initiations that are kept for repetition.
 const MAX_REPEATABLE: usize = 2 * api::limits::MEMBERS;

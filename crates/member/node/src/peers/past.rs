@@ -9,7 +9,7 @@ use api::frame::BootsAndTerms;
 use api::identity::Boot;
 
 use crate::consensus::raft_node::RaftNode;
-use crate::peers::identity::Identity;
+use crate::identity::Identity;
 
 /// The most terms in a [`BootsAndTerms`].
 const MAX_TERMS: usize = 256;

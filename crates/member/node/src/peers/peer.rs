@@ -5,8 +5,8 @@ use api::member_keys::PublicKey;
 use litemap::LiteMap;
 
 use super::{Handshake, Opening, Path};
-use crate::config::LinkId;
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::LinkId;
 use crate::peers::fragments::Fragments;
 use crate::peers::window::Window;
 

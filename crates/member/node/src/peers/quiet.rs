@@ -3,8 +3,8 @@
 use api::limits::RELAY_CHECK_MS;
 
 use super::{Peer, Peers};
-use crate::config::LinkId;
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::LinkId;
 
 /// A relay closes the link of a member that sends nothing after a peer's frame. So the member that
 /// has received the last frame of an exchange sends a report after this time.

@@ -4,7 +4,7 @@
 use api::noise::OrderedSession;
 
 use super::Peers;
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 
 impl Peers {
     pub(crate) fn attached(&mut self, link: LinkId) {

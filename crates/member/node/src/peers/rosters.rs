@@ -15,8 +15,8 @@ use api::identity::RaftId;
 use api::member_keys::{PublicKey, Roster, Trust};
 use wal::Record;
 
-use crate::local::clock::Time;
-use crate::local::slot;
+use crate::clock::Time;
+use crate::slot;
 use crate::state::level;
 use crate::state::replicated::Replicated;
 

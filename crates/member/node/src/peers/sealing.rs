@@ -6,8 +6,8 @@ use api::identity::{ClusterId, RaftId};
 use api::member_keys::{PublicKey, Trust};
 
 use super::{Path, Peers};
-use crate::config::{LinkId, LinkKind};
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::{LinkId, LinkKind};
 use crate::peers::channel::PlainFrame;
 use crate::peers::cipher::Cipher;
 use crate::peers::noise::{ChannelId, Noise};

@@ -6,7 +6,7 @@ use api::member_keys::{KeyPair, PublicKey};
 use api::noise::{Entropy, StaticKeys};
 
 use super::*;
-use crate::config::LinkKind;
+use crate::host::config::LinkKind;
 
 fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
     let mut peers =

@@ -4,65 +4,45 @@
 //! touch. Only `apply.rs` and `members.rs` change the replicated state; `jobs.rs` moves the store's
 //! data to disk.
 
-mod apply;
-mod asked;
-mod claims;
-mod compare;
-mod deletions;
-mod disarm;
-mod jobs;
-mod leader;
-mod logins;
-mod members;
+pub(crate) mod elections;
 mod peer_frames;
-mod propose;
 pub(crate) mod quiet;
-mod quota;
-mod reads;
-mod ready;
-mod reconfigure;
-pub(crate) mod repeats;
-mod requests;
+pub(crate) mod ready;
 mod schedule;
-mod snapshots;
-mod space;
 mod views;
-mod voting;
 mod waits;
-mod writes;
 
 use api::session::Response;
 use api::{Error, Result};
 use mvcc::Watchers;
-pub use quota::RESERVE_SESSION;
-pub(crate) use quota::makes_room_for;
 use raft::eraftpb::ConfState;
-pub(crate) use requests::Frontend;
-pub(crate) use writes::SLEEPING_TTL_LEASES;
 
-use self::claims::Claims;
-use self::reconfigure::Reconfigurer;
+use crate::apply::committed::Committed;
 use crate::auth::Tokens;
 use crate::clients::caller::Caller;
-use crate::clients::waiting::Waiting;
-use crate::clients::watches::Watches;
-use crate::config::Config;
+use crate::clock::Time;
+use crate::comparison::Comparison;
 use crate::consensus::admission::Admission;
 use crate::consensus::catch_up::CatchUp;
-use crate::consensus::committed::Committed;
-use crate::consensus::dedup::DedupTable;
-use crate::consensus::elections::Elections;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::{RaftNode, RaftStart};
+use crate::host::config::Config;
+use crate::jobs::{Next, StoreScheduler};
+use crate::leases::Leases;
 use crate::local::Local;
-use crate::local::clock::Time;
-use crate::maintenance::comparison::Comparison;
-use crate::maintenance::jobs::{Next, StoreScheduler};
-use crate::maintenance::leases::Leases;
-use crate::maintenance::snapshots::Snapshots;
-use crate::maintenance::space::Space;
+use crate::members::changes;
+use crate::members::claims::Claims;
+use crate::members::reconfigure::Reconfigurer;
+use crate::proposals::dedup::DedupTable;
+use crate::reads::leader;
+use crate::reads::watches::Watches;
+use crate::running::elections::Elections;
+use crate::snapshots::Snapshots;
+use crate::space::Space;
 use crate::state::membership::Members;
 use crate::state::replicated::Replicated;
+use crate::waiting::Waiting;
+use crate::writes::propose;
 
 /// The parts of a [`Running`] member that exist before its raft starts.
 #[derive(Default)]
@@ -132,7 +112,7 @@ impl Running {
         let mut raft = RaftNode::new(me.0, conf, raft, seed, timing, admission)
             .map_err(|error| error.to_string())?;
         raft.set_force_new_cluster(local.identity.is_forcing());
-        members::sync_membership(local, state, &mut raft)?;
+        changes::sync_membership(local, state, &mut raft)?;
         let watchers = Watchers::new(&state.store).with_step_rows(limits.watch_rows);
         let watchers = watchers.with_revision_bytes(limits.requests.read_bytes);
         let index = raft.last_index();
@@ -192,7 +172,7 @@ impl Running {
         self.propose_waiting(local, state);
         propose::raise_level(local, state, &mut self.raft, &mut self.proposed_level);
         if self.reconfigurer(local, state).remove_others() {
-            members::end_forcing(local, state, &mut self.raft);
+            changes::end_forcing(local, state, &mut self.raft);
         }
         propose::revoke_expired(
             local,
@@ -285,7 +265,7 @@ impl Running {
         self.transfers(local, state).tick();
         let is_catching_up = self.catch_up.download(state.applied).is_some();
         self.disk(local, state).tick(is_catching_up);
-        members::remember_acknowledged(local, &self.raft);
+        changes::remember_acknowledged(local, &self.raft);
     }
 
     /// The part of a tick that follows the handshakes: acts on who is connected.
@@ -294,7 +274,7 @@ impl Running {
         self.reconfigurer(local, state).revoke_overdue_invitation();
         leader::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
         self.comparer(local, state).tick();
-        members::disconnect_removed(local, state, &self.raft);
+        changes::disconnect_removed(local, state, &self.raft);
         self.watches.notify_progress(local, &state.store);
         self.ask_for_heartbeat(local, state);
     }

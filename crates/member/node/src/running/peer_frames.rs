@@ -7,10 +7,10 @@ use api::{Error, Message};
 use mvcc::Revision;
 
 use super::Running;
-use crate::config::LinkId;
 use crate::consensus::guard::Rejection;
+use crate::host::config::LinkId;
 use crate::local::Local;
-use crate::maintenance::snapshots::{Size, Slice};
+use crate::snapshots::{Size, Slice};
 use crate::state::replicated::Replicated;
 
 const ROLLED_BACK: &str = "its log contradicts committed entries, so its directory was rolled back \

@@ -14,9 +14,9 @@ use api::frame::PeerBody;
 use api::identity::RaftId;
 
 use super::Running;
-use super::leader::reachable_leader;
+use crate::clock::Time;
 use crate::local::Local;
-use crate::local::clock::Time;
+use crate::reads::leader::reachable_leader;
 use crate::state::replicated::Replicated;
 use crate::state::voting::is_spare_guest;
 

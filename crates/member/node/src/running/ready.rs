@@ -11,14 +11,14 @@ use raft::eraftpb::{Message, MessageType};
 use wal::Record;
 
 use super::Running;
-use super::snapshots::send_piece_request;
 use crate::auth::Users;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::Step;
+use crate::host::notice::Notice;
+use crate::identity::Stored;
+use crate::jobs::{JobKind, Next};
 use crate::local::Local;
-use crate::local::notice::Notice;
-use crate::maintenance::jobs::{JobKind, Next};
-use crate::peers::identity::Stored;
+use crate::snapshots::transfers::send_piece_request;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
@@ -199,7 +199,7 @@ impl Running {
 
 /// Groups messages so that no frame is too large. A single message always fits, because raft limits
 /// an append to `RAFT_BATCH_BYTES` plus one request.
-pub(super) fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
+pub(crate) fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
     let mut groups: Vec<Vec<&[u8]>> = Vec::new();
     let mut left = 0usize;
     for message in messages {

@@ -1,4 +1,4 @@
-//! Proposes what the [schedule](crate::maintenance::schedule) of a sleeping member has due, and
+//! Proposes what the [schedule](crate::state::schedule) of a sleeping member has due, and
 //! tells whether the member needs ticks.
 
 use api::Message;
@@ -7,14 +7,16 @@ use api::lease::{LeaseKeepAliveRequest, LeaseRevokeRequest};
 use api::session::Request;
 use mvcc::job::Source;
 
-use super::{Running, deletions, quota};
+use super::Running;
 use crate::consensus::admission::Admit;
-use crate::consensus::command::Command;
+use crate::jobs::Next;
 use crate::local::Local;
-use crate::maintenance::holds::awaits_archive;
-use crate::maintenance::jobs::Next;
-use crate::maintenance::schedule::{Retention, Upkeep};
+use crate::space::deletions;
+use crate::space::holds::awaits_archive;
+use crate::state::command::Command;
 use crate::state::replicated::Replicated;
+use crate::state::schedule::{Retention, Upkeep};
+use crate::writes::quota;
 
 impl Running {
     /// Whether this member leads, and has applied all entries of its earlier boots.

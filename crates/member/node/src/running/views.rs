@@ -1,19 +1,19 @@
 //! Lends each job of a running member the parts that it may touch.
 
 use super::Running;
-use super::apply::Applier;
-use super::compare::Comparer;
-use super::jobs::Jobs;
-use super::leader::LeaderCalls;
-use super::propose::Proposer;
-use super::reads::Reader;
-use super::reconfigure::Reconfigurer;
-use super::requests::Frontend;
-use super::snapshots::Transfers;
-use super::space::Disk;
-use super::writes::Writer;
+use crate::apply::Applier;
+use crate::comparison::comparer::Comparer;
+use crate::jobs::runner::Jobs;
 use crate::local::Local;
+use crate::members::reconfigure::Reconfigurer;
+use crate::reads::leader::LeaderCalls;
+use crate::reads::reader::Reader;
+use crate::requests::Frontend;
+use crate::snapshots::transfers::Transfers;
+use crate::space::monitor::Disk;
 use crate::state::replicated::Replicated;
+use crate::writes::propose::Proposer;
+use crate::writes::writer::Writer;
 
 impl Running {
     pub(crate) fn frontend<'a>(

@@ -7,12 +7,12 @@ use api::session::Response;
 use api::{Code, Error, Result};
 
 use super::Running;
-use super::space::no_space_alarm;
-use crate::clients::waiting::{Until, unreachable_member};
+use crate::jobs::ARCHIVE_WAIT_MS;
 use crate::local::Local;
-use crate::maintenance::holds::awaits_archive;
-use crate::maintenance::jobs::ARCHIVE_WAIT_MS;
+use crate::space::holds::awaits_archive;
+use crate::space::monitor::no_space_alarm;
 use crate::state::replicated::Replicated;
+use crate::waiting::{Until, unreachable_member};
 
 const UNARCHIVED: &str = "kvorum: the history is compacted, but stays on disk until the archive \
     has it, or space runs short. `endpoint status` shows the state of the archive";

@@ -7,7 +7,7 @@ use api::session::Request;
 use api::{Error, Result};
 use prost::Message;
 
-use crate::state::sorted;
+use crate::sorted;
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Alarms {

@@ -7,8 +7,8 @@ use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 
 use crate::auth::Users;
-use crate::config::StartError;
 use crate::consensus::log::LogPosition;
+use crate::host::config::StartError;
 use crate::state::alarms::Alarms;
 use crate::state::followed::Followed;
 use crate::state::membership::Members;
@@ -45,7 +45,7 @@ pub(crate) struct AppliedState {
     /// The id of the origin on which the cluster has agreed, if it formed without one.
     #[prost(fixed64, tag = "10")]
     pub(crate) origin: u64,
-    /// The [schedule](crate::maintenance::schedule) of a member that sleeps: a varint for each
+    /// The [schedule](crate::state::schedule) of a member that sleeps: a varint for each
     /// lease of the base, in the order of their ids. It is the time from `deadline_base` to the
     /// deadline, or 0 for none.
     #[prost(bytes = "bytes", tag = "11")]

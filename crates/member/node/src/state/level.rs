@@ -16,7 +16,7 @@
 use api::session::Request;
 use api::{Message, Result};
 
-use crate::config::StartError;
+use crate::host::config::StartError;
 
 /// The level of release 0.6.0. Older builds are refused, so every member knows the requests up to
 /// this level. A cluster may still have a lower one: that of old data, or of a take-over from etcd.
@@ -59,7 +59,7 @@ pub(crate) fn check_level(agreed: u32, known: u32) -> Result<u32, StartError> {
 }
 
 /// The payload of an entry that raises the level, or that only uses it.
-/// [`Command`](crate::consensus::command::Command) leaves these protobuf tags unused, so the two
+/// [`Command`](crate::state::command::Command) leaves these protobuf tags unused, so the two
 /// payloads can be told apart.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct LevelChange {
@@ -68,7 +68,7 @@ pub(crate) struct LevelChange {
     /// The id of the history's origin, in the entry by which a cluster reaches [`ORIGINS`].
     #[prost(fixed64, tag = "9")]
     pub(crate) origin: u64,
-    /// Set if members [compare](crate::maintenance::comparison) their data at this entry.
+    /// Set if members [compare](crate::comparison) their data at this entry.
     #[prost(message, optional, tag = "10")]
     pub(crate) checkpoint: Option<Checkpoint>,
 }

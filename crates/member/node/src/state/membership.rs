@@ -25,7 +25,7 @@ use api::{Error, Message, Result, limits};
 use raft::eraftpb::ConfState;
 
 use crate::consensus::request_id::RequestId;
-use crate::state::sorted;
+use crate::sorted;
 use crate::state::{deadline, level};
 
 /// One member, started or not.

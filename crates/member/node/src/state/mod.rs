@@ -7,10 +7,12 @@
 
 pub(crate) mod alarms;
 pub(crate) mod applied_state;
+pub(crate) mod command;
 pub(crate) mod deadline;
 pub(crate) mod followed;
 pub(crate) mod level;
+pub(crate) mod log_tail;
 pub(crate) mod membership;
 pub(crate) mod replicated;
-pub(crate) mod sorted;
+pub(crate) mod schedule;
 pub(crate) mod voting;

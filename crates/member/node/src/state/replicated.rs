@@ -5,14 +5,14 @@ use mvcc::Store;
 use mvcc::base::SharedBase;
 
 use crate::auth::Access;
-use crate::config::StartError;
-use crate::maintenance::schedule::Schedule;
-use crate::peers::identity::Identity;
+use crate::host::config::StartError;
+use crate::identity::Identity;
 use crate::state::alarms::Alarms;
 use crate::state::applied_state::AppliedState;
 use crate::state::followed::Followed;
 use crate::state::level::check_level;
 use crate::state::membership::{Members, Rules};
+use crate::state::schedule::Schedule;
 
 pub(crate) struct Replicated {
     pub(crate) store: Store,

@@ -9,10 +9,10 @@ use api::report::{MemberReport, Role};
 
 use super::keyring::open_named;
 use super::{Forged, read_message};
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::identity::private_key::Keys;
 use crate::peers::channel::{Channel, PlainFrame};
 use crate::peers::noise::{Noise, receive};
-use crate::peers::private_key::Keys;
 
 /// The term in which an impostor claims to lead. A member that believes it takes this term.
 const TERM: u64 = 1_000_000;

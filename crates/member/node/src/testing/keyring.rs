@@ -12,8 +12,8 @@ use api::member_keys::PublicKey;
 use api::noise::{Entropy, Session};
 
 use crate::Node;
+use crate::identity::private_key::Keys;
 use crate::peers::noise;
-use crate::peers::private_key::Keys;
 
 /// The keys of all members that have run.
 #[derive(Default)]

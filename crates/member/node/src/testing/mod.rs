@@ -21,12 +21,12 @@ use raft::eraftpb::{ConfChange, Entry, EntryType, HardState, Message, MessageTyp
 pub use view::{LogView, MemberChange, MemberView, RaftMessage, read_message};
 use wal::{Record, Recovered};
 
-use crate::consensus::command::Command;
 use crate::consensus::log::LogPosition;
 use crate::consensus::request_id::RequestId;
-use crate::local::slot;
-use crate::peers::identity::Stored;
+use crate::identity::Stored;
+use crate::slot;
 use crate::state::applied_state::AppliedState;
+use crate::state::command::Command;
 use crate::state::level::{Checkpoint, LevelChange};
 use crate::state::membership::{Claim, ClusterMember, StatusChange};
 
@@ -274,7 +274,7 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         ("slot 3, a hard state", hard_state.encode_to_vec()),
         ("the store's note", AppliedState::sample().encode_to_vec()),
     ];
-    samples.extend(crate::peers::identity::samples());
+    samples.extend(crate::identity::samples());
     let scheduled = Command { wall_ms: Some(1), is_privileged: true, ..Command::default() };
     let deadline_pairs = [1, 2].map(u64::to_le_bytes).concat().into();
     let schedule = AppliedState { deadline_pairs, mark_revision: 3, mark_ms: 4, ..<_>::default() };

@@ -4,10 +4,10 @@ use api::identity::Formation;
 use prost::Message as _;
 use wal::{Record, Recovered};
 
-use crate::config::Config;
-use crate::local::slot;
-use crate::peers::boots::Boots;
-use crate::peers::identity::{Names, read};
+use crate::host::config::Config;
+use crate::identity::boots::Boots;
+use crate::identity::{Names, read};
+use crate::slot;
 
 /// The identity of a member that has formed a cluster with this list. It has no private key.
 #[must_use]

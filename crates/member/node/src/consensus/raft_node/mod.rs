@@ -36,13 +36,13 @@ use raft::{RawNode, ReadState, StateRole};
 use wal::Record;
 
 use self::pace::Pace;
-use crate::config::{StartError, Timing};
 use crate::consensus::admission::Admission;
 use crate::consensus::guard::{Guard, Rejection};
 use crate::consensus::log::{LogPosition, RaftLog};
 use crate::consensus::unsynced::Unsynced;
-use crate::local::rng::mix_all;
-use crate::local::slot;
+use crate::host::config::{StartError, Timing};
+use crate::rng::mix_all;
+use crate::slot;
 
 /// The results of one `Ready`, without its messages.
 pub(crate) struct Step {

@@ -5,9 +5,9 @@ use raft::eraftpb::{ConfState, Message, MessageType};
 use raft::{ProgressState, Storage as _};
 
 use super::RaftNode;
-use crate::config::StorageLimits;
 use crate::consensus::guard::Rejection;
 use crate::consensus::log::LogPosition;
+use crate::host::config::StorageLimits;
 
 impl RaftNode {
     /// The *anchor*: the last truncated entry.

@@ -4,9 +4,9 @@ use api::identity::RaftId;
 use api::limits::REQUEST_BYTES;
 
 use super::*;
-use crate::config::StorageLimits;
 use crate::consensus::admission::{Admit, Forwarded, MAX_FORWARDED};
 use crate::consensus::unsynced::UNSYNCED_BYTES;
+use crate::host::config::StorageLimits;
 
 const MIB: usize = 1024 * 1024;
 const LIMITS: StorageLimits = StorageLimits::NATIVE;

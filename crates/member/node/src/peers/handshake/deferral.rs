@@ -12,7 +12,7 @@ use api::frame::MemberIdentity;
 use api::identity::RaftId;
 
 use super::Handshaker;
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 use crate::peers::{Opening, Path};
 
 /// The time without a leader after which a guest suspects one among the other guests: its list of

@@ -3,7 +3,7 @@
 use api::frame::{Hello, MemberIdentity};
 
 use super::Handshaker;
-use crate::formation::from_etcd::is_converted;
+use crate::directories::from_etcd::is_converted;
 
 impl Handshaker<'_> {
     /// Whether this peer was a member of this cluster and was removed.

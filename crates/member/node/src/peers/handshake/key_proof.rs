@@ -15,7 +15,7 @@ use api::frame::{Hello, MemberIdentity};
 use api::member_keys::{PublicKey, Trust};
 
 use super::{Action, Handshaker, refusal};
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 use crate::state::membership::is_relay_url;
 
 impl Handshaker<'_> {

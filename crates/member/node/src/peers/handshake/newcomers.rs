@@ -7,8 +7,8 @@ use api::identity::{Formation, RaftId};
 use api::limits;
 
 use super::{Action, Handshaker, admission};
-use crate::config::LinkId;
-use crate::peers::identity::Identity;
+use crate::host::config::LinkId;
+use crate::identity::Identity;
 use crate::peers::{Handshake, Peer, Peers};
 use crate::state::membership::{Claim, ClusterMember, Members, Rules, full_message, relay_url};
 

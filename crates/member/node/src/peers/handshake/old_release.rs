@@ -8,7 +8,7 @@ use api::frame::Hello;
 use api::member_keys::PublicKey;
 
 use super::{Action, Handshaker, refusal};
-use crate::config::LinkId;
+use crate::host::config::LinkId;
 
 /// The key that a hello names, unless its sender runs a release before 0.6.0.
 pub(super) fn supported_key(hello: &Hello) -> Option<PublicKey> {

@@ -15,10 +15,10 @@ use api::frame::Hello;
 use api::identity::Formation;
 
 use super::{Action, Handshaker};
-use crate::config::LinkId;
 use crate::formation::beginning::{ANOTHER_TOKEN, Beginning};
+use crate::host::config::LinkId;
+use crate::identity::Identity;
 use crate::peers::Peers;
-use crate::peers::identity::Identity;
 use crate::state::membership::Members;
 
 impl Handshaker<'_> {

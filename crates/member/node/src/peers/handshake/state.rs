@@ -3,7 +3,7 @@
 use api::frame::MemberIdentity;
 use api::member_keys::PublicKey;
 
-use crate::local::clock::Time;
+use crate::clock::Time;
 
 /// When this member greets a peer: see [`super::deferral`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

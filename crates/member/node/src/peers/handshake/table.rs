@@ -5,8 +5,8 @@ use api::frame::MemberIdentity;
 use api::identity::{Boot, ClusterId, RaftId};
 use litemap::LiteMap;
 
-use crate::config::LinkId;
-use crate::local::clock::Time;
+use crate::clock::Time;
+use crate::host::config::LinkId;
 use crate::peers::fragments::Fragments;
 use crate::peers::{ActivePeer, Handshake, Path, Peer, Peers};
 

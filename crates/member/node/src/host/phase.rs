@@ -1,0 +1,35 @@
+//! The phases of a node.
+
+use crate::clock::Time;
+
+/// The life cycle of a node.
+///
+/// ```text
+///  Starting ──► Forming ──► Running ──► Leaving ──► Left
+///      └── formed before ──────▲
+///  any phase ──► Refused (may be temporary), or Halted
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// The log has not yet recorded this start durably. Until then, the member sends nothing to
+    /// other members.
+    Starting,
+    /// The initial members have not yet agreed on the member list, or this member waits to join.
+    Forming,
+    /// raft runs.
+    Running,
+    /// As in `Running`, but the member leaves once it does not lead and no client waits for an
+    /// answer, or at the latest at these times.
+    Leaving {
+        /// The time at which the member leaves even if it still leads.
+        transfer_deadline: Time,
+        /// The time at which the member leaves even if clients still wait.
+        drain_deadline: Time,
+    },
+    /// The member has shut down gracefully.
+    Left,
+    /// Refused by a peer or a relay, for this reason.
+    Refused(String),
+    /// Stopped permanently by an error, for this reason.
+    Halted(String),
+}

@@ -1,0 +1,11 @@
+//! Reads and watches.
+//!
+//! A linearizable read waits in [`read_index`] until this member has applied all that it must see.
+//! The [`reader`] then answers it, [in pages](paged_read) if it is large. Some requests go to the
+//! [`leader`] instead.
+
+pub(crate) mod leader;
+pub(crate) mod paged_read;
+pub(crate) mod read_index;
+pub(crate) mod reader;
+pub(crate) mod watches;

@@ -1,0 +1,423 @@
+//! Handles requests of clients: checks them, then passes them to [`crate::reads`] or
+//! [`crate::writes`], or answers them itself. A *turn* is one round of the node's work, and the
+//! *host* is the process that runs the node.
+
+pub(crate) mod asked;
+pub(crate) mod logins;
+
+use api::maintenance::{AlarmType, DowngradeInfo, StatusResponse};
+use api::session::{Credentials, Request, Response};
+use api::watch::WatchRequest;
+use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error, Message, Result, lists};
+use mvcc::{Budget, check};
+
+use self::logins::Authorizer;
+use crate::auth::{AuthInfo, Tokens, has_password};
+use crate::clients::caller::{ASKED_SESSION, Caller, Origin, SessionAddress};
+use crate::clients::sidecar;
+use crate::clock::Time;
+use crate::comparison::Comparison;
+use crate::consensus::raft_node::RaftNode;
+use crate::host::config::StorageLimits;
+use crate::jobs::StoreScheduler;
+use crate::leases::Leases;
+use crate::local::Local;
+use crate::reads::paged_read::PagedRead;
+use crate::reads::read_index::{Read, ReadRequest};
+use crate::reads::reader::Reader;
+use crate::reads::watches::Watches;
+use crate::space::{FULL_DISK, Space};
+use crate::state::replicated::Replicated;
+use crate::waiting::leader_requests::is_leader_request;
+use crate::waiting::{Until, Waiting};
+use crate::writes::writer::Writer;
+
+/// The keys of a lease whose permissions are checked as soon as its renewal arrives. The check of
+/// more keys takes turns with other reads.
+const LEASE_KEYS_AT_ONCE: usize = 16;
+
+/// The size up to which only their number limits unanswered requests, so that large writes cannot
+/// crowd out renewals.
+const SMALL_REQUEST_BYTES: usize = 256;
+
+/// The parts that a client's request may touch.
+pub(crate) struct Frontend<'a> {
+    pub(crate) local: &'a mut Local,
+    pub(crate) state: &'a Replicated,
+    pub(crate) raft: &'a mut RaftNode,
+    pub(crate) waiting: &'a mut Waiting,
+    pub(crate) watches: &'a mut Watches,
+    pub(crate) tokens: &'a mut Tokens,
+    pub(crate) leases: &'a mut Leases,
+    pub(crate) scheduler: &'a mut StoreScheduler,
+    pub(crate) space: &'a mut Space,
+    pub(crate) comparison: &'a Comparison,
+}
+
+impl Frontend<'_> {
+    /// Handles a request. If authorization fails, the request is checked again once this member has
+    /// caught up with the leader, because its users and roles may be stale.
+    pub(crate) fn handle_request(
+        &mut self,
+        caller: Caller,
+        request: Request,
+        credentials: Option<Credentials>,
+    ) -> Result<()> {
+        check::request(&request, &self.local.config.limits.requests)?;
+        self.state.followed.check(&request)?;
+        let waiting_bytes = self.waiting.proposals.bytes() + self.waiting.reads.bytes();
+        if waiting_bytes >= self.local.config.limits.waiting_bytes
+            && check::request_bytes(&request) > SMALL_REQUEST_BYTES
+        {
+            return Err(Error::TooManyRequests);
+        }
+        // Refuse replication requests from remote clients. Only the sidecar makes them, from within
+        // this process.
+        let is_for_host = match &request {
+            Request::Follow(_) => true,
+            Request::HistoryPart(part) => part.incomplete,
+            _ => false,
+        };
+        if is_for_host && self.local.sessions.origin(caller.session) != Some(Origin::Host) {
+            return Err(Error::PermissionDenied);
+        }
+        if credentials.as_ref().is_some_and(Credentials::is_probe) {
+            if let Request::Status(_) = request {
+                self.answer(caller, Ok(Response::Status(self.probe_status())));
+                return Ok(());
+            } else if self.state.users.is_enabled() {
+                // This refusal needs no leader, and neither does a liveness probe.
+                return Err(Error::PermissionDenied);
+            }
+        }
+        if self.local.offline.is_some() {
+            let needs_leader =
+                !is_read(&request) && request.is_change() || is_leader_request(&request);
+            self.check_online(credentials.as_ref(), check::is_local(&request) && !needs_leader)?;
+        }
+        let authorized =
+            self.authorizer().authorize(caller.session, credentials.as_ref(), &request);
+        let is_final = authorized
+            .as_ref()
+            .is_ok_and(|auth| auth.member || !self.authorizer().needs_current_users(&request));
+        let is_local = is_final && check::is_local(&request);
+        match authorized {
+            Ok(auth) if is_final && !is_read(&request) => return self.serve(caller, request, auth),
+            _ => {}
+        }
+        let deadline = self.local.request_deadline();
+        let bytes = check::request_bytes(&request) + lists::of_decoded(&request);
+        let read =
+            Read { caller, request: ReadRequest::Call(request), credentials, bytes, deadline };
+        match (is_local, self.local.sessions.origin(caller.session)) {
+            (true, Some(origin)) => self.waiting.reads.add_ready(origin, read),
+            _ => self.waiting.reads.add(read),
+        }
+    }
+
+    /// Rejects what an [offline](crate::Node::set_offline) member cannot serve.
+    fn check_online(&self, credentials: Option<&Credentials>, is_local: bool) -> Result<()> {
+        let is_own = credentials.is_some_and(|credentials| credentials.is_own);
+        match &self.local.offline {
+            Some(reason) if !is_own && (!is_local || self.state.users.is_enabled()) => {
+                Err(Error::Unavailable(reason.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Serves an authorized request that needs no read of the store.
+    fn serve(&mut self, caller: Caller, request: Request, auth: AuthInfo) -> Result<()> {
+        if is_leader_request(&request) {
+            self.check_fed(&request)?;
+        }
+        match &request {
+            Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
+            Request::Defragment(_) => self.defragment(caller),
+            Request::MoveLeader(to) => return self.move_leader(caller, to.target_id),
+            Request::AskMember(ask) => return self.ask_member(caller, ask),
+            Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => {
+                let output = self.local.sidecar.ask(&self.state.followed, caller, request)?;
+                self.local.outbox.push(output);
+            }
+            _ if has_password(&request) => {
+                return self.writer().hash_password(caller, request, auth);
+            }
+            _ if request.is_change() => return self.writer().submit_write(caller, request, auth),
+            _ => match self.state.users.lease_keys(&auth, &request, &self.state.store) {
+                Some(keys) => {
+                    let mut budget = Budget::new(LEASE_KEYS_AT_ONCE);
+                    self.reader().resume_read(caller, PagedRead::Check(keys, request), &mut budget);
+                }
+                None => self.reader().ask_leader(caller, request, Vec::new()),
+            },
+        }
+        Ok(())
+    }
+
+    /// Handles a watch request. A failed authorization is retried, as for other requests.
+    pub(crate) fn handle_watch(
+        &mut self,
+        session: u64,
+        request: WatchRequest,
+        credentials: Option<Credentials>,
+    ) {
+        if self.local.sessions.is_held(session) {
+            self.watches.watchers.hold(session, true);
+        }
+        let WatchRequest::Create(create) = request else {
+            return self.watches.request(self.local, &self.state.store, session, &request);
+        };
+        let online = self.check_online(credentials.as_ref(), true);
+        if let Err(error) = online.and(self.state.followed.check_serving()) {
+            return self.refuse_watch(session, &error);
+        }
+        if self.authorizer().authorize_watch(session, credentials.as_ref(), &create).is_ok() {
+            return self.watches.request(self.local, &self.state.store, session, &create.into());
+        }
+        let caller = Caller::watch(session);
+        let bytes = create.encoded_len();
+        let deadline = self.local.request_deadline();
+        let read =
+            Read { caller, request: ReadRequest::Watch(create), credentials, bytes, deadline };
+        if let Err(error) = self.waiting.reads.add(read) {
+            self.refuse_watch(session, &error);
+        }
+    }
+
+    fn refuse_watch(&mut self, session: u64, error: &Error) {
+        let fields = self.local.header_fields(self.raft.term());
+        let response = fields.watch_rejection(self.state.store.revision(), error);
+        self.watches.watchers.refuse(session, response);
+        self.watches.is_due = true;
+    }
+
+    /// Transfers leadership to a member, and answers once that member leads.
+    fn move_leader(&mut self, caller: Caller, target: u64) -> Result<()> {
+        if !self.raft.is_leader() {
+            return Err(Error::NotLeader);
+        }
+        if !self.raft.voters().contains(&target) {
+            return Err(Error::BadLeaderTransferee);
+        }
+        // Ignore the result: it is false only if the target is this member, which leads already.
+        self.raft.transfer_leadership(&[target]);
+        // raft aborts the transfer after one election timeout. A target that got the message in
+        // time may need a second timeout to win.
+        let timing = self.local.config.timing;
+        let timeout = timing.election_ms + self.raft.timeout_extension() * timing.heartbeat_ms;
+        let deadline = self.local.now() + 2 * timeout;
+        self.waiting.wait(caller, Until::Leader(target), deadline);
+        Ok(())
+    }
+
+    /// Answers Defragment: copies the store's file, and answers when the copy has replaced it.
+    fn defragment(&mut self, caller: Caller) {
+        // Without a base there is no file yet, and nothing to wait for.
+        let generation = self.state.store.base().map_or(0, |_| self.scheduler.request_copy());
+        // There is no deadline: the time depends on the size of the store.
+        self.waiting.wait(caller, Until::Defragmented { generation }, Time::NEVER);
+    }
+
+    /// Answers reads whose index is applied, within the budget of a turn. Clients whose byte budget
+    /// is spent wait for the next turn.
+    pub(crate) fn answer_reads(&mut self) {
+        let sessions = &self.local.sessions;
+        self.waiting.reads.release_applied(self.state.applied, |session| sessions.origin(session));
+        let mut budget = Budget::new(self.local.config.limits.read_keys);
+        while !budget.is_spent() {
+            let (Waiting { reads, paged_reads, .. }, sessions) =
+                (&mut *self.waiting, &self.local.sessions);
+            let paged_count = |origin| {
+                let of = |caller: &Caller| sessions.origin(caller.session) == Some(origin);
+                paged_reads.iter().filter(|(caller, _)| of(caller)).count()
+            };
+            let max = |origin| max_paged_reads(origin, &self.local.config.limits);
+            let accepts = |origin| sessions.accepts(origin) && paged_count(origin) < max(origin);
+            let Some(read) = reads.take_ready(accepts) else { return };
+            // Drop the read if its session has ended meanwhile.
+            if sessions.origin(read.caller.session).is_some() {
+                // Charge each read a fixed cost, even if it finds no key.
+                budget.spend(0);
+                self.answer_read(read, &mut budget);
+            }
+        }
+    }
+
+    /// Answers a read. This member has caught up with the leader, so a failed authorization is now
+    /// final.
+    fn answer_read(&mut self, read: Read, budget: &mut Budget) {
+        let Read { caller, request: read_request, credentials, .. } = read;
+        let session = caller.session;
+        let credentials = credentials.as_ref();
+        let result = match read_request {
+            ReadRequest::Watch(create) => self
+                .authorizer()
+                .authorize_watch(session, credentials, &create)
+                .and_then(|()| self.state.followed.check_serving())
+                .map(|()| {
+                    self.watches.request(self.local, &self.state.store, session, &create.into());
+                }),
+            // A refused login counts as healthy, so that refusal must not hide this one.
+            ReadRequest::Call(request) => self
+                .check_fed(&request)
+                .and_then(|()| self.authorizer().authorize(session, credentials, &request))
+                .and_then(|auth| self.answer_call(caller, request, auth, budget)),
+        };
+        match result {
+            Ok(()) => {}
+            Err(error) if caller.is_watch() => self.refuse_watch(session, &error),
+            Err(error) => self.answer(caller, Err(error)),
+        }
+    }
+
+    fn answer_call(
+        &mut self,
+        caller: Caller,
+        request: Request,
+        auth: AuthInfo,
+        budget: &mut Budget,
+    ) -> Result<()> {
+        if let Some(SessionAddress { origin: Origin::Member(_), id }) =
+            self.local.sessions.find(caller.session)
+            && id != ASKED_SESSION
+        {
+            self.answer_as_leader(caller, &request);
+            return Ok(());
+        }
+        if !is_read(&request) {
+            return self.serve(caller, request, auth);
+        }
+        // Check again, because an import may have begun while the read has waited.
+        self.state.followed.check(&request)?;
+        self.check_equal(caller, &request)?;
+        if let Request::Authenticate(_) = request {
+            return self.writer().hash_password(caller, request, auth);
+        }
+        match self.state.users.lease_keys(&auth, &request, &self.state.store) {
+            Some(keys) => {
+                self.reader().resume_read(caller, PagedRead::Check(keys, request), budget);
+            }
+            None => self.reader().read_state(caller, &request, budget),
+        }
+        Ok(())
+    }
+
+    /// Answers a member's request as the leader. Without an answer, the member retries.
+    fn answer_as_leader(&mut self, caller: Caller, request: &Request) {
+        let leads = self.raft.is_leader().then(|| self.raft.term());
+        if let Some(response) =
+            self.leases.answer(request, leads, self.local.now(), &self.state.store)
+        {
+            self.answer(caller, Ok(response));
+        }
+    }
+
+    /// Refuses to read keys for a client if they differ from those of the followed cluster. The
+    /// sidecar may read them, to compare them again.
+    fn check_equal(&self, caller: Caller, request: &Request) -> Result<()> {
+        let reads_keys =
+            matches!(request, Request::Range(_) | Request::RangePart(_) | Request::Txn(_));
+        let is_sidecar = || {
+            self.local.sessions.find(caller.session) == Some(SessionAddress::host(sidecar::SESSION))
+        };
+        match self.state.followed.check_equal() {
+            Err(error) if reads_keys && !is_sidecar() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_fed(&self, request: &Request) -> Result<()> {
+        self.local.sidecar.check_fed(&self.state.followed, request)
+    }
+
+    /// The part of the status that needs no login. It names no member.
+    fn probe_status(&self) -> StatusResponse {
+        let raised = [AlarmType::NoSpace, AlarmType::Corrupt].into_iter();
+        let raised = raised.filter(|alarm| self.state.alarms.has(*alarm));
+        StatusResponse {
+            leader: self.raft.leader().min(1),
+            is_learner: self.raft.is_learner(),
+            errors: raised.map(|alarm| format!("alarm:{} ", alarm.name())).collect(),
+            ..StatusResponse::default()
+        }
+    }
+
+    fn status(&self) -> StatusResponse {
+        let store = &self.state.store;
+        let (size, in_use) = store.base().map_or((0, 0), |base| (base.size(), base.size_in_use()));
+        // The latest changes are not in the file yet.
+        let reported = |bytes: u64| i64::try_from(bytes.max(store.bytes())).unwrap_or(i64::MAX);
+        let mut status = StatusResponse {
+            version: ETCD_VERSION.into(),
+            db_size: reported(size),
+            db_size_in_use: reported(in_use),
+            // An unlimited quota is `u64::MAX` here, and 0 in the response.
+            db_size_quota: i64::try_from(self.local.config.limits.quota_bytes).unwrap_or(0),
+            leader: self.raft.leader(),
+            raft_index: self.raft.commit(),
+            raft_term: self.raft.term(),
+            is_learner: self.raft.is_learner(),
+            raft_applied_index: self.state.applied,
+            storage_version: ETCD_CLUSTER_VERSION.into(),
+            // As in etcd, which always reports that no downgrade is in progress.
+            downgrade_info: Some(DowngradeInfo::default()),
+            ..StatusResponse::default()
+        };
+        status.header.revision = store.revision();
+        if self.raft.leader() == 0 {
+            status.errors.push(Error::NoLeader.text().into());
+        }
+        status.errors.extend(self.state.alarms.errors());
+        if self.space.disk.is_low() && self.state.alarms.is_empty() {
+            status.errors.push(FULL_DISK.into());
+        }
+        if let Some(bytes @ 1..) = self.space.disk.snapshot_needs() {
+            let mib = bytes.div_ceil(1 << 20);
+            status.errors.push(format!("kvorum: a snapshot needs about {mib} MiB of free space"));
+        }
+        status.errors.extend(self.comparison.dispute());
+        let leads = self.raft.is_leader();
+        status.errors.extend(self.local.sidecar.status_lines(&self.state.followed, leads));
+        status
+    }
+
+    fn authorizer(&mut self) -> Authorizer<'_> {
+        Authorizer { local: self.local, state: self.state, tokens: self.tokens }
+    }
+
+    fn writer(&mut self) -> Writer<'_> {
+        let Self { local, state, raft, waiting, space, .. } = self;
+        Writer { local, state, raft, waiting, space }
+    }
+
+    fn reader(&mut self) -> Reader<'_> {
+        let Self { local, state, raft, waiting, leases, scheduler, space, .. } = self;
+        Reader { local, state, raft, waiting, leases, scheduler, space }
+    }
+
+    pub(crate) fn answer(&mut self, caller: Caller, result: Result<Response>) {
+        self.waiting.answer(self.local, self.state, self.raft, caller, result);
+    }
+}
+
+/// Whether a request reads state, and so waits until this member has applied enough.
+fn is_read(request: &Request) -> bool {
+    match request {
+        Request::Txn(txn) => check::is_read_only(txn),
+        // A login reads the stored password.
+        Request::Authenticate(_) => true,
+        Request::Status(_) | Request::Defragment(_) | Request::MoveLeader(_) => false,
+        Request::AskMember(_) => false,
+        Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => false,
+        _ => !request.is_change() && !is_leader_request(request),
+    }
+}
+
+/// The maximum number of concurrent paged reads per origin. Each buffers its partial result.
+fn max_paged_reads(origin: Origin, limits: &StorageLimits) -> usize {
+    match origin {
+        Origin::Host | Origin::Member(_) => limits.paged_reads,
+        Origin::Link(_) => 1,
+    }
+}

@@ -1,0 +1,10 @@
+//! The way of a client's write into the leader's log.
+//!
+//! The [`writer`] checks it, and queues it among the [proposals](crate::proposals). From there
+//! [`propose`] appends it to the log, or forwards it to the leader. A guest [`repeats`] what was
+//! lost on that way.
+
+pub(crate) mod propose;
+pub(crate) mod quota;
+pub(crate) mod repeats;
+pub(crate) mod writer;

@@ -1,0 +1,430 @@
+//! Gets writes into the leader's log: this member proposes them itself if it leads, and otherwise
+//! forwards them to the leader. [`crate::proposals`] shows the states of a write.
+
+use api::frame::PeerBody;
+use api::identity::{ClusterId, RaftId};
+use api::lease::LeaseRevokeRequest;
+use api::limits::RequestLimits;
+use api::maintenance::AlarmType;
+use api::session::Request;
+use api::{Error, Message, Result, limits};
+use mvcc::check;
+
+use crate::auth::AuthInfo;
+use crate::comparison::Comparison;
+use crate::consensus::admission::{Admit, Forwarded};
+use crate::consensus::raft_node::RaftNode;
+use crate::consensus::request_id::RequestId;
+use crate::leases::Leases;
+use crate::local::Local;
+use crate::members::reconfigure::Reconfigurer;
+use crate::proposals::Proposals;
+use crate::proposals::dedup::{DedupTable, WriteStatus};
+use crate::rng::mix_all;
+use crate::running::ready::split_into_frames;
+use crate::space::Space;
+use crate::space::alarm::Cause;
+use crate::space::deletions;
+use crate::space::disarm::is_outdated;
+use crate::state::alarms::needs_space;
+use crate::state::command::Command;
+use crate::state::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
+use crate::state::membership::Rules;
+use crate::state::replicated::Replicated;
+use crate::waiting::Waiting;
+
+/// The parts that proposing a write may touch.
+pub(crate) struct Proposer<'a> {
+    pub(crate) local: &'a mut Local,
+    pub(crate) state: &'a Replicated,
+    pub(crate) raft: &'a mut RaftNode,
+    pub(crate) waiting: &'a mut Waiting,
+    pub(crate) dedup: &'a mut DedupTable,
+    pub(crate) space: &'a mut Space,
+    pub(crate) comparison: &'a Comparison,
+}
+
+impl Proposer<'_> {
+    /// Proposes waiting writes, if this member leads. It alternates between its own clients' writes
+    /// and forwarded ones. Writes that need no disk space, such as deletions, come first.
+    /// Returns whether it has left writes for the next turn.
+    pub(crate) fn propose_waiting(&mut self) -> bool {
+        self.raft.begin_admission_turn();
+        if !self.raft.is_leader() {
+            return false;
+        }
+        // Limit the writes of one call by number and by bytes, so that other work is not delayed.
+        let mut bytes = 0;
+        let mut steps = 0;
+        for needs_space in [false, true] {
+            loop {
+                if bytes >= limits::RAFT_BATCH_BYTES
+                    || steps >= self.local.config.limits.apply_entries
+                {
+                    return true;
+                }
+                let Some(proposed) = self.propose_alternating(needs_space) else { break };
+                bytes += proposed;
+                steps += 1;
+            }
+        }
+        false
+    }
+
+    /// Proposes a write, alternating between this member's own writes and forwarded ones. Returns
+    /// its size. The alternation is kept between calls: otherwise a log that admits one large write
+    /// at a time would starve one side.
+    fn propose_alternating(&mut self, needs_space: bool) -> Option<usize> {
+        let peers_turn = self.waiting.proposals.peers_turn;
+        let mut propose = |peers: bool| match peers {
+            true => self.propose_forwarded(needs_space),
+            false => self.propose_own(needs_space),
+        };
+        let Some(bytes) = propose(peers_turn) else { return propose(!peers_turn) };
+        self.waiting.proposals.peers_turn = !peers_turn;
+        Some(bytes)
+    }
+
+    /// Proposes the next write of this member's own clients. Returns its size, or `None` if there
+    /// is none or it has to wait.
+    fn propose_own(&mut self, needs_space: bool) -> Option<usize> {
+        if !needs_space && let Some((sequence, command)) = self.waiting.proposals.next_change() {
+            return self.propose_own_member_change(sequence, command);
+        }
+        let refused = needs_space && self.refuses_puts();
+        let term = self.raft.term();
+        let (sequence, command) = self.waiting.proposals.next_sendable(needs_space, Some(term))?;
+        if !needs_space && is_outdated(self.raft, command) {
+            self.waiting.proposals.take_caller(sequence);
+            return Some(0);
+        }
+        let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_privileged);
+        let refused = refused && (self.local.policies.has_operator() || !takes_reserve());
+        let admits =
+            if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };
+        match admits {
+            Admit::Later if needs_space => return None,
+            Admit::Later => return self.refuse_waiting_deletion(),
+            Admit::Never if !needs_space && is_deletion(command) => {
+                self.answer_declined(sequence, deletions::too_long());
+                return Some(0);
+            }
+            Admit::Never => {
+                self.answer_no_space(sequence);
+                return Some(0);
+            }
+            Admit::Now => {}
+        }
+        let bytes = command.len();
+        let command = command.to_vec();
+        if !self.raft.propose(command, needs_space) {
+            return None;
+        }
+        self.waiting.proposals.sent(sequence, term, self.local.now());
+        Some(bytes)
+    }
+
+    /// Refuses a deletion that has waited for a full disk, before it times out. Returns `None` if
+    /// there is none.
+    fn refuse_waiting_deletion(&mut self) -> Option<usize> {
+        let Self { local, state, waiting, space, .. } = self;
+        if !space.disk.is_low() && state.store.room().is_none() {
+            return None;
+        }
+        let deadline = deletions::overdue_deadline(local, space);
+        let mut overdue = waiting.proposals.unsent_until(deadline);
+        let (sequence, _) = overdue.find(|(_, command)| is_deletion(command))?;
+        drop(overdue);
+        self.answer_declined(sequence, deletions::too_early());
+        Some(0)
+    }
+
+    /// Proposes or rejects a membership change from a client of this member. Returns its size, or
+    /// `None` if it has to wait.
+    fn propose_own_member_change(&mut self, sequence: u64, command: Vec<u8>) -> Option<usize> {
+        let bytes = command.len();
+        match self.check_change(&command) {
+            Ok(false) => return None,
+            Ok(true) => {
+                let term = self.raft.propose_change(command).then(|| self.raft.term())?;
+                self.waiting.proposals.sent(sequence, term, self.local.now());
+            }
+            Err(error) => self.answer_declined(sequence, error),
+        }
+        Some(bytes)
+    }
+
+    /// Proposes or rejects the next membership change that a peer has forwarded. Returns its size,
+    /// or `None` if there is none or it has to wait.
+    fn propose_forwarded_member_change(&mut self) -> Option<usize> {
+        let next = self.raft.admission().next_forwarded(false)?;
+        if next.change_deadline.is_some_and(|deadline| deadline <= self.local.now()) {
+            // Its client has had a timeout. The change would block the writes behind it, and might
+            // take effect hours later.
+            return self.raft.admission().take_forwarded(false).map(|_| 0);
+        }
+        let command = next.command.clone();
+        let checked = self.check_change(&command);
+        if checked == Ok(false) {
+            return None;
+        }
+        let Forwarded { from, .. } = self.raft.admission().take_forwarded(false)?;
+        let term = self.raft.term();
+        let bytes = command.len();
+        match checked {
+            Ok(_) => drop(self.raft.propose_change(command)),
+            Err(error) => {
+                let RequestId { nonce, sequence, .. } = Command::decode(&*command).ok()?.id;
+                self.local.send_to(from, &PeerBody::Declined { term, nonce, sequence, error });
+            }
+        }
+        Some(bytes)
+    }
+
+    /// Proposes the next write that a peer has forwarded. Returns its size, or `None` if there is
+    /// none or it has to wait.
+    fn propose_forwarded(&mut self, needs_space: bool) -> Option<usize> {
+        let next = self.raft.admission().next_forwarded(needs_space)?;
+        if next.change_deadline.is_some() {
+            return self.propose_forwarded_member_change();
+        }
+        let from = next.from;
+        let bytes = next.command.len();
+        let refused = needs_space && (self.refuses_puts() || self.exceeds_quota(from, bytes));
+        if refused && self.exceeds_quota(from, bytes) {
+            self.space.alarm.request(if self.space.disk.is_low() {
+                Cause::Disk
+            } else {
+                Cause::Quota
+            });
+        }
+        let (Forwarded { from, command, .. }, admits) = match refused {
+            true => (self.raft.admission().take_forwarded(true)?, Admit::Never),
+            false => self.raft.next_forwarded(needs_space)?,
+        };
+        if !needs_space && is_outdated(self.raft, &command) {
+            return Some(0);
+        }
+        let term = self.raft.term();
+        let bytes = command.len();
+        if admits == Admit::Now {
+            return self.raft.propose(command, needs_space).then_some(bytes);
+        }
+        if let Ok(Command { id, .. }) = Command::decode(&*command) {
+            let RequestId { nonce, sequence, .. } = id;
+            self.dedup.refuse(id);
+            self.local.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
+        }
+        Some(0)
+    }
+
+    /// Whether a guest's write exceeds this leader's quota, which then raises the alarm. Other
+    /// members check their writes themselves, as in etcd.
+    fn exceeds_quota(&self, from: RaftId, bytes: usize) -> bool {
+        let Self { local, state, .. } = self;
+        let size = state.store.bytes() + bytes as u64;
+        let quota = local.config.limits.quota_bytes;
+        size > quota && state.members.is_guest_or_learner(state.rules(&local.identity), from)
+    }
+
+    /// Handles a write that the leader has declined, for lack of space or by the membership rules.
+    /// The write is in no log, so it is safe to fail it: in this term it was sent to this leader
+    /// only, which takes no copy of it, and a copy from an earlier term is lost.
+    pub(crate) fn handle_declined(
+        &mut self,
+        from: RaftId,
+        (term, nonce, sequence): (u64, u64, u64),
+        error: Error,
+    ) {
+        let is_ours = (self.raft.leader(), self.raft.term()) == (from.0, term)
+            && nonce == self.local.identity.boot().nonce
+            && self.waiting.proposals.is_sent(sequence, term);
+        match error {
+            _ if !is_ours => {}
+            Error::NoSpace => self.answer_no_space(sequence),
+            error => self.answer_declined(sequence, error),
+        }
+    }
+
+    fn answer_declined(&mut self, sequence: u64, error: Error) {
+        if let Some(caller) = self.waiting.proposals.take_caller(sequence) {
+            self.waiting.answer(self.local, self.state, self.raft, caller, Err(error));
+        }
+    }
+
+    /// Whether this leader rejects puts without proposing them, so that they take no space in the
+    /// log. This requires the NOSPACE alarm, and that all committed entries are applied here.
+    /// Otherwise another member might already have cleared the alarm.
+    fn refuses_puts(&self) -> bool {
+        self.state.alarms.has(AlarmType::NoSpace)
+            && self.raft.is_leader()
+            && self.raft.has_committed_in_term()
+            && self.raft.commit() <= self.state.applied
+    }
+
+    /// Answers a write with NOSPACE, and requests the alarm if this member's disk is the cause.
+    fn answer_no_space(&mut self, sequence: u64) {
+        if self.space.disk.is_low() {
+            self.space.alarm.request(Cause::Disk);
+        }
+        self.answer_declined(sequence, Error::NoSpace);
+    }
+
+    /// Forwards pending writes to the leader, if another member leads. Writes that need disk space
+    /// are limited to `log_bytes` in flight, which is all that a leader admits at once.
+    pub(crate) fn forward_waiting(&mut self) {
+        let leader = self.raft.leader();
+        let term = self.raft.term();
+        if self.raft.is_leader() || leader == 0 || !self.local.peers.up().contains(&leader) {
+            return;
+        }
+        let proposals = &mut self.waiting.proposals;
+        let mut commands = Vec::new();
+        for needs_space in [false, true] {
+            while !needs_space || proposals.recent_bytes() < self.local.config.limits.log_bytes {
+                let Some((sequence, command)) = proposals.next_sendable(needs_space, None) else {
+                    break;
+                };
+                commands.push(command.to_vec());
+                proposals.sent(sequence, term, self.local.now());
+            }
+        }
+        self.forward(RaftId(leader), term, &commands);
+    }
+
+    pub(crate) fn forward(&mut self, leader: RaftId, term: u64, commands: &[Vec<u8>]) {
+        for commands in split_into_frames(commands) {
+            let oldest = self.waiting.proposals.oldest();
+            self.local.send_to(leader, &PeerBody::Forward { term, commands, oldest });
+        }
+    }
+
+    /// Queues writes that a peer forwards to the leader of `term`. If this member does not lead in
+    /// that term it drops them: the peer resends them when it applies an entry of a later term.
+    /// With `oldest`, the peer may send copies. Returns whether this member leads in that term.
+    pub(crate) fn queue_forwarded(
+        &mut self,
+        from: RaftId,
+        term: u64,
+        commands: &[&[u8]],
+        oldest: Option<u64>,
+    ) -> bool {
+        if !self.raft.is_leader() || self.raft.term() != term {
+            return false;
+        }
+        self.raft.begin_admission_turn();
+        let mut writes = None;
+        if let Some(oldest) = oldest {
+            let boot = self.local.peers.boot_of(from);
+            writes = boot.and_then(|it| self.dedup.open(term, from, it, &self.state.members));
+            let Some(writes) = &mut writes else { return true };
+            writes.advance(oldest);
+        }
+        for command in commands {
+            let Ok(Command { id, request, .. }) = Command::decode(*command) else { continue };
+            let RequestId { nonce, sequence, .. } = id;
+            let status =
+                writes.as_ref().map_or(WriteStatus::Missing, |writes| writes.status(sequence));
+            if status == WriteStatus::Refused {
+                self.local.send_to(from, &PeerBody::NoSpace { term, sequence, nonce });
+            }
+            // Check against the highest configurable limits, because the peer's limits may be above
+            // this member's.
+            let is_valid =
+                request.is_change() && check::request(&request, &RequestLimits::MAX).is_ok();
+            if status != WriteStatus::Missing || !is_valid {
+                continue;
+            }
+            let forwarded = Forwarded {
+                from,
+                command: command.to_vec(),
+                needs_space: needs_space(&request),
+                change_deadline: request.changes_members().then(|| self.local.request_deadline()),
+            };
+            let is_queued = self.raft.admission().queue(forwarded);
+            if is_queued && let Some(writes) = &mut writes {
+                writes.accept(sequence);
+            }
+        }
+        true
+    }
+
+    fn check_change(&mut self, command: &[u8]) -> Result<bool> {
+        let Self { local, state, raft, comparison, .. } = self;
+        Reconfigurer { local, state, raft, comparison }.check_change(command)
+    }
+}
+
+/// Whether a command may delete keys, and puts none.
+fn is_deletion(command: &[u8]) -> bool {
+    Command::decode(command).is_ok_and(|Command { request, .. }| {
+        matches!(request, Request::DeleteRange(_) | Request::Txn(_) | Request::LeaseRevoke(_))
+            && !needs_space(&request)
+    })
+}
+
+/// Proposes to revoke the leases that have expired, if this member leads and does not sleep.
+pub(crate) fn revoke_expired(
+    local: &mut Local,
+    state: &Replicated,
+    raft: &mut RaftNode,
+    (leases, space): (&mut Leases, &mut Space),
+    proposals: &mut Proposals,
+) {
+    if local.policies.has_wall_leases() {
+        return;
+    }
+    let me = local.requester(raft.id());
+    let Replicated { store, users, followed, .. } = state;
+    let now = local.now();
+    let grace = local.config.timing.election_ms;
+    let term = (raft.is_leader() && raft.has_committed_in_term()).then(|| raft.term());
+    leases.lead(term, now, grace, store);
+    if followed.is_following() {
+        // Only the followed cluster revokes leases.
+        return;
+    }
+    while let Some(id) = deletions::next_expired(local, state, space, leases) {
+        let request = Request::LeaseRevoke(LeaseRevokeRequest { id });
+        let auth = users.is_enabled().then(AuthInfo::member);
+        let next_id = proposals.next_id(me);
+        let command = Command { id: next_id, request, auth, ..<_>::default() }.encode_to_vec();
+        if raft.admits(command.len(), false) != Admit::Now || !raft.propose(command, false) {
+            return;
+        }
+        leases.revoke(id);
+        local.lease_counts.expired += 1;
+    }
+}
+
+/// If this member leads, proposes the highest [level](crate::state::level) that every member's
+/// build supports. `proposed` is the term in which it has last proposed a level, and that level.
+pub(crate) fn raise_level(
+    local: &Local,
+    state: &Replicated,
+    raft: &mut RaftNode,
+    proposed: &mut (u64, u32),
+) {
+    if state.level >= local.config.level {
+        return;
+    }
+    // Ignore disconnected guests, so that they cannot block an upgrade. A guest that returns with
+    // too old a build refuses to start.
+    let rules = Rules::new(local.identity.formed().map_or(ClusterId(0), |(id, _)| id), LEVEL);
+    let is_required = |id| state.members.get(id).is_none_or(|member| !rules.is_guest(member));
+    let level = local.peers.level(is_required).min(local.config.level);
+    let proposal = (raft.term(), level);
+    if level <= state.level || proposal == *proposed {
+        return;
+    }
+    let mut change = LevelChange { level, ..LevelChange::default() };
+    if state.level < ORIGINS && level >= ORIGINS {
+        // The members agree on an origin, and check once that they have come to the same data.
+        change.origin = mix_all(&[local.identity.boot().nonce, raft.term()]).max(1);
+        change.checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: false });
+    }
+    let command = change.encode_to_vec();
+    if raft.admits(command.len(), false) == Admit::Now && raft.propose(command, false) {
+        *proposed = proposal;
+    }
+}

@@ -1,0 +1,180 @@
+//! How a sleeping member, which has no operator, deals with its quota: it disarms NOSPACE once it
+//! has room again, may give up history to make room, and has a reserve for its host.
+
+use api::kv::CompactionRequest;
+use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
+use api::session::Request;
+use mvcc::{Budget, check};
+
+use super::writer::Writer;
+use crate::auth::AuthInfo;
+use crate::clients::caller::{Caller, SessionAddress};
+use crate::local::Local;
+use crate::running::Running;
+use crate::space::Space;
+use crate::state::alarms::needs_space;
+use crate::state::replicated::Replicated;
+use crate::waiting::Until;
+
+/// The overhead that etcd's quota check adds to each write, besides key and value.
+const WRITE_OVERHEAD_BYTES: u64 = 256;
+
+/// A store has room again once this part of its quota is free, or [`ROOM_BYTES`].
+const ROOM_DIVISOR: u64 = 16;
+const ROOM_BYTES: u64 = 1024 * 1024;
+
+/// The session of the host whose writes may exceed the quota by the reserve. The host holds history
+/// back until it has made these writes, so their refusal would keep the store full.
+pub const RESERVE_SESSION: u64 = 1_000_000_000_000_000;
+/// The reserve is as large as the quota, within these bounds.
+const RESERVE_MIN_BYTES: u64 = 1024 * 1024;
+const RESERVE_MAX_BYTES: u64 = 64 * 1024 * 1024;
+/// The keys of leases whose permissions are checked for a write into the reserve.
+const RESERVE_LEASE_KEYS: usize = 1024;
+
+/// A full store keeps the tombstones of its newest revision only up to this size, unless even
+/// fewer keep a flush stuck.
+const KEPT_TOMBSTONE_BYTES: u64 = 64 * 1024;
+
+/// The bytes of the quota that a write needs.
+pub(crate) fn write_bytes(request: &Request) -> u64 {
+    check::request_bytes(request) as u64 + WRITE_OVERHEAD_BYTES
+}
+
+/// Whether NOSPACE can end. A member that has compacted all that it may will get no more room, so
+/// any room counts.
+fn has_room(local: &Local, state: &Replicated) -> bool {
+    let quota = local.config.limits.quota_bytes;
+    let kept = local
+        .policies
+        .retention
+        .filter(|it| !it.yields_to_quota && it.ms == 0)
+        .map_or(0, |it| it.revisions);
+    let wanted = if has_history(state, kept) { quota / ROOM_DIVISOR } else { 0 };
+    state.store.bytes() + wanted.clamp(WRITE_OVERHEAD_BYTES, ROOM_BYTES) <= quota
+}
+
+/// Whether the store takes writes, and has room for any.
+pub(crate) fn fits_any_write(local: &Local, state: &Replicated, space: &Space) -> bool {
+    quota_fits_any_write(local, state) && !state.alarms.has(AlarmType::NoSpace) && !space.is_short()
+}
+
+/// Whether the largest request still fits, or a quarter of a smaller quota is free.
+fn quota_fits_any_write(local: &Local, state: &Replicated) -> bool {
+    let limits = local.config.limits;
+    let margin = (limits.quota_bytes / 4).min(limits.requests.bytes as u64);
+    state.store.bytes() + margin <= limits.quota_bytes
+}
+
+fn yields(local: &Local) -> bool {
+    local.policies.retention.is_some_and(|retention| retention.yields_to_quota)
+}
+
+/// Whether history before the last `kept` revisions takes up room.
+fn has_history(state: &Replicated, kept: i64) -> bool {
+    state.store.revision() - kept > state.store.compact_revision().max(1) || is_compacting(state)
+}
+
+/// Whether the member gives up history for a write that does not fit, and has some left.
+pub(crate) fn makes_room_for(request: &Request, local: &Local, state: &Replicated) -> bool {
+    if !yields(local) || !needs_space(request) {
+        return false;
+    }
+    let store = &state.store;
+    let quota = local.config.limits.quota_bytes;
+    let bytes = write_bytes(request);
+    let is_refused = store.bytes() + bytes > quota || state.alarms.has(AlarmType::NoSpace);
+    is_refused && bytes <= quota && has_history(state, 0)
+}
+
+fn is_compacting(state: &Replicated) -> bool {
+    let revision = state.store.compact_revision();
+    revision > 0 && !state.is_purged(revision)
+}
+
+/// The compaction of the older half of the history, if the store is full or `is_wanted`, and may
+/// give up history. On a full disk all history goes, because nothing tells how much would help.
+pub(crate) fn early_compaction(
+    local: &Local,
+    state: &Replicated,
+    space: &Space,
+    is_wanted: bool,
+) -> Option<Request> {
+    let oldest = state.store.compact_revision().max(1);
+    let newest = state.store.revision();
+    if yields(local) && space.disk.is_low() && newest > oldest {
+        return Some(CompactionRequest { revision: newest, physical: false }.into());
+    }
+    let is_full = state.alarms.has(AlarmType::NoSpace) && !has_room(local, state);
+    let is_due = yields(local) && (is_wanted || is_full);
+    let revision = newest - (newest - oldest) / 2;
+    (is_due && newest > oldest && !is_compacting(state))
+        .then(|| CompactionRequest { revision, physical: false }.into())
+}
+
+/// The compaction beyond the newest revision, if all history is compacted, and the tombstones of
+/// that revision keep the store full. No put would follow to make them obsolete. `has_freed` is set
+/// while the store has yet to find out how much room its last purge has made.
+pub(crate) fn final_compaction(
+    local: &Local,
+    state: &Replicated,
+    space: &Space,
+    has_freed: bool,
+) -> Option<Request> {
+    let Replicated { store, alarms, .. } = state;
+    let quota = local.config.limits.quota_bytes;
+    let least = KEPT_TOMBSTONE_BYTES.min(quota / ROOM_DIVISOR);
+    let kept_bytes = match () {
+        () if space.disk.is_long_stuck() => 1,
+        () if space.disk.is_stuck() => least,
+        () if is_compacting(state) || has_freed => return None,
+        () if space.disk.lacks_room() => least,
+        () if alarms.has(AlarmType::NoSpace) && !quota_fits_any_write(local, state) => {
+            least.max(quota.saturating_sub(store.bytes()))
+        }
+        () => return None,
+    };
+    let is_held = !yields(local) && local.policies.retention.is_some_and(|it| it.kept_from > 0);
+    let is_due = store.compact_revision() == store.revision()
+        && !is_held
+        && store.ends_with_tombstones(kept_bytes);
+    is_due.then(|| CompactionRequest { revision: store.revision() + 1, physical: false }.into())
+}
+
+impl Writer<'_> {
+    /// Whether the quota refuses a write, and the reserve takes it. Such a write is applied without
+    /// the checks of alarms and of the keys of its leases, so they are made here.
+    pub(crate) fn takes_reserve(&self, caller: Caller, request: &Request, auth: &AuthInfo) -> bool {
+        let Self { local, state, space, waiting, .. } = self;
+        if local.policies.has_operator()
+            || local.sessions.find(caller.session) != Some(SessionAddress::host(RESERVE_SESSION))
+            || !needs_space(request)
+        {
+            return false;
+        }
+        let Replicated { store, alarms, users, .. } = state;
+        let quota = local.config.limits.quota_bytes;
+        let size = store.bytes() + waiting.proposals.bytes() as u64 + write_bytes(request);
+        (size > quota || alarms.has(AlarmType::NoSpace) || space.alarm.is_pending())
+            && size.saturating_sub(quota) <= quota.clamp(RESERVE_MIN_BYTES, RESERVE_MAX_BYTES)
+            && !space.disk.is_low()
+            && !alarms.has(AlarmType::Corrupt)
+            && users.lease_keys(auth, request, store).is_none_or(|mut keys| {
+                matches!(keys.step(store, &mut Budget::new(RESERVE_LEASE_KEYS)), Ok(true))
+            })
+    }
+}
+
+impl Running {
+    /// The request that disarms an alarm NOSPACE, if there is room again.
+    pub(crate) fn disarmament(&self, local: &Local, state: &Replicated) -> Option<Request> {
+        let member_id = state.alarms.members_with(AlarmType::NoSpace).next()?;
+        // A refused write is answered only when it finds the alarm.
+        let mut waits = self.waiting.waits.iter();
+        let is_awaited = waits.any(|wait| matches!(wait.until, Until::NoSpaceAlarm));
+        let action = AlarmAction::Deactivate.into();
+        let alarm = AlarmType::NoSpace.into();
+        (has_room(local, state) && !self.space.is_short() && !is_awaited)
+            .then_some(Request::Alarm(AlarmRequest { action, member_id, alarm }))
+    }
+}
