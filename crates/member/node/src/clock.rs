@@ -112,3 +112,8 @@ impl Clock {
         self.now.since(self.active_at)
     }
 }
+
+/// A lease's TTL in milliseconds.
+pub(crate) fn millis(seconds: i64) -> u64 {
+    u64::try_from(seconds).unwrap_or(0).saturating_mul(1000)
+}

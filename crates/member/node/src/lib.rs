@@ -36,6 +36,7 @@ mod comparison;
 mod consensus;
 mod directories;
 mod formation;
+mod generations;
 mod host;
 mod identity;
 mod jobs;
@@ -70,21 +71,17 @@ pub use host::config::{
     StorageLimits, Timing, Urls,
 };
 pub use host::io::{Input, Output};
+pub use host::notice::Holder;
 pub use host::notice::Notice;
 pub use host::status::{Counts, LeaseCounts};
 pub use identity::{DirectoryOwner, generation, owner};
 pub use node::{FinalFlush, InitialCheck, Node};
 pub use peers::cipher::Cipher;
 pub use peers::summary::{FrameSummary, summarize};
+pub use retention::Retention;
 pub use rng::splitmix64;
-pub use space::holds::Holder;
 pub use state::level::LEVEL;
-pub use state::schedule::{Retention, Upkeep};
+pub use state::schedule::Upkeep;
 pub use waiting::SLOWEST_BYTES_PER_MS;
-pub use writes::quota::RESERVE_SESSION;
 pub use writes::repeats::REPEAT_MS;
-
-/// A hash that stands for a key, which may be large.
-fn fingerprint(key: &[u8]) -> u64 {
-    key.iter().fold(0, |hash, byte| splitmix64(&mut (hash ^ u64::from(*byte))))
-}
+pub use writes::reserve::RESERVE_SESSION;

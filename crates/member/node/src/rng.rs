@@ -36,3 +36,8 @@ fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
 }
+
+/// A hash that stands for a key, which may be large.
+pub(crate) fn fingerprint(key: &[u8]) -> u64 {
+    key.iter().fold(0, |hash, byte| splitmix64(&mut (hash ^ u64::from(*byte))))
+}

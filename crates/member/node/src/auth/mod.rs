@@ -23,7 +23,7 @@ mod users;
 
 pub(crate) use access::{Access, AuthInfo, LeaseKeys};
 pub use passwords::Hashing;
-pub(crate) use passwords::{PasswordRequest, Passwords, has_password};
+pub(crate) use passwords::{PASSWORD_BYTES, has_password, parse_hash};
 pub use tokens::SignedTokens;
 pub(crate) use tokens::{Tokens, token_prefix};
 pub(crate) use users::Users;

@@ -9,17 +9,11 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use api::noise::Entropy;
 use api::session::Request;
-use api::{Error, Result, limits};
 use base64::Engine;
 use base64::alphabet::BCRYPT;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use blowfish::Blowfish;
-use litemap::LiteMap;
-
-use super::AuthInfo;
-use crate::clients::caller::Caller;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
 
@@ -27,7 +21,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(&BCRYPT, NO_PAD);
 pub(crate) const COSTS: RangeInclusive<u32> = 4..=31;
 
 /// The number of bytes of a password that bcrypt uses.
-const PASSWORD_BYTES: usize = 72;
+pub(crate) const PASSWORD_BYTES: usize = 72;
 const SALT_BYTES: usize = 16;
 /// The number of bytes in a bcrypt hash: the last of 24 is left out.
 const HASH_BYTES: usize = 23;
@@ -39,7 +33,7 @@ const ENCRYPTIONS: usize = 64;
 /// A password hash that is being computed.
 #[derive(Clone)]
 pub struct Hashing {
-    id: u64,
+    pub(crate) id: u64,
     cipher: Box<Blowfish>,
     /// The password and a zero byte.
     key: Vec<u8>,
@@ -49,7 +43,7 @@ pub struct Hashing {
 }
 
 impl Hashing {
-    fn new(id: u64, password: &str, salt: [u8; SALT_BYTES], cost: u32) -> Self {
+    pub(crate) fn new(id: u64, password: &str, salt: [u8; SALT_BYTES], cost: u32) -> Self {
         let mut key = password.as_bytes().to_vec();
         key.push(0);
         key.truncate(PASSWORD_BYTES);
@@ -78,7 +72,7 @@ impl Hashing {
     }
 
     /// The hash as it is stored: `$2a$COST$`, salt and hash.
-    fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         let words = PLAINTEXT.as_chunks::<4>().0.iter().map(|word| u32::from_be_bytes(*word));
         let mut words: Vec<u32> = words.collect();
         for pair in words.as_chunks_mut::<2>().0 {
@@ -102,96 +96,12 @@ impl fmt::Debug for Hashing {
 
 /// Parses the cost and the salt of a stored hash. Accepts any bcrypt version prefix, because
 /// implementations differ (`$2a$`, `$2b$`, `$2y$`).
-fn parse_hash(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
+pub(crate) fn parse_hash(hash: &str) -> Option<(u32, [u8; SALT_BYTES])> {
     let mut parts = hash.strip_prefix("$2")?.splitn(3, '$');
     let (_, cost, rest) = (parts.next()?, parts.next()?, parts.next()?);
     let salt = BASE64.decode(rest.get(..22)?).ok()?;
     let cost = cost.parse().ok().filter(|cost| COSTS.contains(cost))?;
     Some((cost, salt.try_into().ok()?))
-}
-
-/// A request whose password is to be replaced by its hash.
-pub(crate) struct PasswordRequest {
-    pub(crate) caller: Caller,
-    pub(crate) request: Request,
-    pub(crate) auth: AuthInfo,
-}
-
-/// The requests of this member's clients whose passwords are being hashed.
-#[derive(Default)]
-pub(crate) struct Passwords {
-    last_id: u64,
-    waiting: LiteMap<u64, PasswordRequest>,
-}
-
-impl Passwords {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
-    }
-
-    /// Drops the changes of the callers for which `is_gone` holds. Logins stay, so that a stranger
-    /// cannot exceed the limit on hashings by cancelling them.
-    pub(crate) fn abandon(&mut self, is_gone: impl Fn(Caller) -> bool) {
-        self.waiting.retain(|_, waiting| {
-            !is_gone(waiting.caller) || matches!(waiting.request, Request::Authenticate(_))
-        });
-    }
-
-    /// Begins to hash the password of a request. For a login it uses the cost and the salt of the
-    /// stored hash.
-    pub(crate) fn begin(
-        &mut self,
-        waiting: PasswordRequest,
-        entropy: &Entropy,
-        cost: u32,
-    ) -> Result<Hashing> {
-        if self.waiting.len() >= limits::PASSWORDS_IN_FLIGHT {
-            return Err(Error::TooManyRequests);
-        }
-        let (password, stored) = match &waiting.request {
-            Request::Authenticate(login) => (&login.password, Some(&login.hashed_password)),
-            Request::UserAdd(add) => (&add.password, None),
-            Request::UserChangePassword(change) => (&change.password, None),
-            _ => return Err(Error::Invalid("kvorum: a request without a password".into())),
-        };
-        if password.len() > PASSWORD_BYTES && stored.is_none() {
-            return Err(Error::PasswordTooLong);
-        }
-        let (cost, salt) = match stored {
-            // A login fails if the user's password was removed: there is no hash to parse.
-            Some(stored) => parse_hash(stored).ok_or(Error::AuthFailed)?,
-            None => (cost, entropy.bytes().as_chunks().0[0]),
-        };
-        self.last_id += 1;
-        let hashing = Hashing::new(self.last_id, password, salt, cost);
-        self.waiting.insert(self.last_id, waiting);
-        Ok(hashing)
-    }
-
-    /// Finishes a hashing. Returns its request, with an error if the password of a login is wrong.
-    pub(crate) fn end(&mut self, hashing: &Hashing) -> Option<(PasswordRequest, Result<()>)> {
-        let mut waiting = self.waiting.remove(&hashing.id)?;
-        let hash = hashing.encode();
-        let mut result = Ok(());
-        match &mut waiting.request {
-            Request::Authenticate(login) => {
-                login.password.clear();
-                if salt_and_hash(&hash) != salt_and_hash(&login.hashed_password) {
-                    result = Err(Error::AuthFailed);
-                }
-            }
-            Request::UserAdd(add) => {
-                add.password.clear();
-                add.hashed_password = hash;
-            }
-            Request::UserChangePassword(change) => {
-                change.password.clear();
-                change.hashed_password = hash;
-            }
-            _ => {}
-        }
-        Some((waiting, result))
-    }
 }
 
 /// Whether a change contains a password that has to be hashed.
@@ -202,11 +112,6 @@ pub(crate) fn has_password(request: &Request) -> bool {
         Request::UserChangePassword(change) => !change.password.is_empty(),
         _ => false,
     }
-}
-
-/// Strips the version and the cost from a hash, because programs differ in the version prefix.
-fn salt_and_hash(hash: &str) -> Option<&str> {
-    hash.rsplit('$').next()
 }
 
 #[cfg(test)]

@@ -14,11 +14,7 @@ use mvcc::check;
 
 use crate::clients::caller::Caller;
 use crate::host::io::Output;
-use crate::local::Local;
-use crate::space::Space;
-use crate::space::holds::awaits_archive;
 use crate::state::followed::Followed;
-use crate::state::replicated::Replicated;
 
 /// The session id that is reserved for the sidecar's own calls.
 pub(crate) const SESSION: u64 = u64::MAX;
@@ -28,10 +24,10 @@ const UNCHECKED: &str = "this member has no data, and forms no new cluster until
 
 /// What the node knows of its sidecar.
 pub(crate) struct Sidecar {
-    tasks: SidecarTasks,
+    pub(crate) tasks: SidecarTasks,
     /// The member's state, as it was last sent.
-    sent: MemberState,
-    restored_from: u64,
+    pub(crate) sent: MemberState,
+    pub(crate) restored_from: u64,
     pub(crate) lines: StatusLines,
     /// The last archived revision, which purges must not pass; `i64::MAX` without an archive.
     pub(crate) archived: Archived,
@@ -145,36 +141,4 @@ pub(crate) fn redirect(output: Output) -> Output {
         }
         output => output,
     }
-}
-
-/// The message that sends the sidecar this member's state; `None` if there is no sidecar, or the
-/// state is unchanged.
-pub(crate) fn changed_state(
-    local: &mut Local,
-    state: &Replicated,
-    space: &Space,
-    leads: bool,
-) -> Option<Output> {
-    if local.sidecar.tasks == SidecarTasks::default() {
-        return None;
-    }
-    let Replicated { followed, store, users, .. } = state;
-    let is_readable = followed.is_following() && !followed.is_incomplete();
-    let member = MemberState {
-        cluster: local.identity.formed().map_or(0, |(cluster, _)| cluster.0),
-        leads,
-        follows: followed.state(),
-        reached: if is_readable { store.revision() } else { 0 },
-        purged: store.base().map_or(-1, |base| base.summary().purge.target),
-        restored_from: local.sidecar.restored_from,
-        has_auth: users.is_enabled(),
-        followed: followed.cluster,
-        is_finishing: followed.is_finishing,
-        differs_at: followed.differs_at,
-        awaits_archive: awaits_archive(local, state, space),
-        prefix: followed.prefix,
-        is_founding: local.is_empty_initial() && local.config.initial.len() > 1,
-    };
-    let before = std::mem::replace(&mut local.sidecar.sent, member);
-    (before != member).then(|| Output::Sidecar(member.into()))
 }

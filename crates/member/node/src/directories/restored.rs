@@ -11,6 +11,8 @@ use wal::Record;
 
 use crate::auth::Users;
 use crate::consensus::log::LogPosition;
+use crate::formation::beginning::FROM_BACKUP;
+pub use crate::formation::beginning::digest_in;
 use crate::host::config::Config;
 use crate::identity::{DirectoryOwner, Names, Stored, owner};
 use crate::slot;
@@ -19,9 +21,6 @@ use crate::state::followed::Followed;
 
 /// The position of the log entry that the backup counts as.
 const BACKUP: LogPosition = LogPosition { index: 1, term: 1 };
-
-/// Precedes the digest of a backup's rows in the token of its cluster.
-const FROM_BACKUP: &str = " from backup ";
 
 /// Whether a directory has neither a cluster nor a store, so that a restore loses nothing. Its
 /// member has never started, or has only waited for the other initial members.
@@ -84,10 +83,4 @@ pub fn records(config: &Config, digest: u64) -> Vec<Record> {
         slot::record(slot::HARD_STATE, hard_state.encode_to_vec()),
         slot::record(slot::STORED, stored.encode_to_vec()),
     ]
-}
-
-/// The digest that [`records`] has put into a token.
-#[must_use]
-pub fn digest_in(token: &str) -> Option<u64> {
-    u64::from_str_radix(token.rsplit_once(FROM_BACKUP)?.1, 16).ok()
 }

@@ -7,7 +7,15 @@ use mvcc::Store;
 use sha2::{Digest, Sha256};
 
 use crate::auth::Users;
-use crate::directories::restored::digest_in;
+
+/// Precedes the digest of a backup's rows in the token of its cluster.
+pub(crate) const FROM_BACKUP: &str = " from backup ";
+
+/// The digest that a [restore](crate::restored::records) has put into a token.
+#[must_use]
+pub fn digest_in(token: &str) -> Option<u64> {
+    u64::from_str_radix(token.rsplit_once(FROM_BACKUP)?.1, 16).ok()
+}
 
 /// A digest of all that a restored store holds besides its rows. It is never 0.
 pub(crate) fn digest_of_rest(store: &Store, users: &Users) -> u64 {

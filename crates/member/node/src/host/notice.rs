@@ -2,8 +2,6 @@
 
 use api::identity::RaftId;
 
-use crate::space::holds::Holder;
-
 /// The notices that a node keeps until its host takes them. Not every host does.
 pub(crate) const MAX_NOTICES: usize = 16;
 
@@ -30,4 +28,17 @@ pub enum Notice {
     GaveWay(Holder),
     /// A peer runs a release that is too old. The text says which, and what to do.
     OldRelease(String),
+}
+
+/// A reader that needs compacted revisions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Holder {
+    /// The archive.
+    Archive,
+    /// A backup.
+    Backup,
+    /// A snapshot for a follower.
+    Snapshot,
+    /// A replica or another client that reads the whole history.
+    History,
 }

@@ -1,7 +1,7 @@
 //! The three ways in which a member that [sleeps](crate::Node::sleeping) differs from others. Code
 //! asks for the one on which it depends.
 
-use crate::state::schedule::Retention;
+use crate::retention::Retention;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Topology {

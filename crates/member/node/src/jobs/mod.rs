@@ -18,38 +18,10 @@ use wal::Record;
 
 use crate::clock::Time;
 use crate::consensus::log::LogPosition;
+use crate::generations::{JobKind, Next};
 use crate::identity::Stored;
 use crate::jobs::backups::Backups;
 use crate::slot;
-
-/// The kind of a job, without its data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum JobKind {
-    Flush,
-    Purge,
-    Begin(Source),
-    Fill,
-    Copy,
-    Finish(Source),
-    Switch,
-    Abandon,
-}
-
-/// The state of the next generation.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Next {
-    /// There is no next generation.
-    #[default]
-    None,
-    /// The next generation is being filled, either with a peer's snapshot or with a copy of the
-    /// current generation.
-    Filling(Source),
-    /// The next generation is a complete copy of the current one.
-    Copied,
-    /// The next generation is complete. It becomes current once this batch of log records is
-    /// durable.
-    Recorded { batch: u64 },
-}
 
 /// The delay before a job that ran out of disk space is retried.
 pub(crate) const RETRY_MS: u64 = 1000;

@@ -32,6 +32,7 @@ use api::{Error, Result};
 use mvcc::Store;
 
 use crate::clock::Time;
+use crate::clock::millis;
 use crate::state::schedule::Schedule;
 
 /// The maximum number of revocations in flight. If more leases expire together, the others wait, so
@@ -170,8 +171,4 @@ impl Leases {
         }
         self.revoking.remove(&id);
     }
-}
-
-pub(crate) fn millis(seconds: i64) -> u64 {
-    u64::try_from(seconds).unwrap_or(0).saturating_mul(1000)
 }

@@ -17,11 +17,12 @@ mod overdue;
 mod queue;
 mod removal;
 mod reports;
+mod sidecar;
 mod sleep;
 mod time;
 mod trust;
 #[cfg(feature = "testing")]
-mod view;
+pub(crate) mod view;
 
 use std::collections::VecDeque;
 
@@ -37,7 +38,7 @@ pub use self::flush::FinalFlush;
 pub use self::initial_check::InitialCheck;
 use crate::clients::caller::SessionAddress;
 use crate::clients::sessions::Sessions;
-use crate::clients::sidecar::{self, Sidecar};
+use crate::clients::sidecar::{Sidecar, redirect};
 use crate::clock::Clock;
 use crate::consensus::raft_node::RaftNode;
 use crate::formation::beginning::digest_of_rest;
@@ -309,7 +310,7 @@ impl Node {
         }
         let leads = self.stage.raft().is_some_and(RaftNode::is_leader);
         let next = sidecar::changed_state(&mut self.local, &self.state, self.stage.space(), leads)
-            .or_else(|| self.local.outbox.pop().map(sidecar::redirect));
+            .or_else(|| self.local.outbox.pop().map(redirect));
         self.must_yield &= next.is_some();
         if let Some(Output::Send { link, .. }) = next {
             self.local.peers.record_sent(link);

@@ -20,8 +20,9 @@ use super::{Node, Stage};
 use crate::host::config::{Config, StartError};
 use crate::host::phase::Phase;
 use crate::host::policies::Policies;
-use crate::state::schedule::{Retention, Upkeep};
-use crate::writes::quota::makes_room_for;
+use crate::retention::Retention;
+use crate::space::quota::makes_room_for;
+use crate::state::schedule::Upkeep;
 
 /// The time for which a write, and all requests behind it, may wait for room in the quota.
 const ROOM_WAIT_MS: u64 = 100;

@@ -15,7 +15,76 @@ use crate::apply::committed::command_of;
 use crate::consensus::raft_node::RaftNode;
 use crate::peers::memory_snapshot::MemorySnapshot;
 use crate::space::holds::is_tight;
-use crate::testing::{LogView, MemberChange, MemberView, RaftView};
+
+/// The state of a member's log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LogView {
+    /// The raft id for which the member voted in its term, or 0.
+    pub vote: u64,
+    /// The first entry that the log still holds.
+    pub first: u64,
+    /// The last index that the member knows to be committed.
+    pub committed: u64,
+    /// The last index that is applied to its store.
+    pub applied: u64,
+    /// The last index of the log.
+    pub last: u64,
+}
+
+/// An entry in the list of members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberView {
+    /// The member's raft id.
+    pub id: u64,
+    /// The member's name, once it has started.
+    pub name: Option<String>,
+    /// Whether the member is a voter in raft.
+    pub votes: bool,
+    /// Whether the member remains a learner until a client promotes it.
+    pub is_learner: bool,
+    /// Whether the member is a guest.
+    pub is_guest: bool,
+}
+
+/// The change of members in a log entry. A number is a raft id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberChange {
+    /// A directory starts as this member.
+    Claim(u64),
+    /// This member is promoted.
+    Promote(u64),
+    /// This guest loses its vote.
+    Demote(u64),
+    /// This member is removed.
+    Remove(u64),
+    /// An addition, an invitation, or a change of addresses or keys.
+    Other,
+}
+
+/// The state of raft on a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RaftView {
+    /// The member's raft id.
+    pub id: u64,
+    /// The current term.
+    pub term: u64,
+    /// Whether the member leads.
+    pub leads: bool,
+    /// Whether the member has a vote, by the changes of members that it has applied.
+    pub votes: bool,
+    /// Whether the member is the only voter. There may be learners.
+    pub is_only_voter: bool,
+    /// The last index that the member knows to be committed.
+    pub commit: u64,
+    /// Index and term of the last entry that is no longer in its log.
+    pub anchor: (u64, u64),
+    /// The last index of the member's log.
+    pub last: u64,
+    /// The last index that is applied to its store.
+    pub applied: u64,
+    /// The revision of the member's store.
+    pub revision: i64,
+}
 
 impl Node {
     /// The number of ticks without a message of a leader after which this member stands for

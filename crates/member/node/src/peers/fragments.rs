@@ -44,7 +44,7 @@ struct Incoming {
 
 impl Fragments {
     /// Cuts an encoded body into encoded fragments with at most `size` of its bytes.
-    pub(super) fn cut(&mut self, id: u64, body: &[u8], size: usize) -> Vec<Vec<u8>> {
+    pub(crate) fn cut(&mut self, id: u64, body: &[u8], size: usize) -> Vec<Vec<u8>> {
         if self.in_flight.len() == COUNTED_BODIES {
             self.in_flight.pop_front();
         }
@@ -61,12 +61,12 @@ impl Fragments {
     }
 
     /// The size of the bodies in flight to the peer.
-    pub(super) fn sent_bytes(&self) -> usize {
+    pub(crate) fn sent_bytes(&self) -> usize {
         self.in_flight.iter().map(|(_, bytes)| bytes).sum()
     }
 
     /// The memory of the body that is arriving.
-    pub(super) fn joined_bytes(&self) -> usize {
+    pub(crate) fn joined_bytes(&self) -> usize {
         self.incoming.as_ref().map_or(0, |incoming| incoming.joined.capacity())
     }
 
@@ -100,13 +100,13 @@ impl Fragments {
         Ok(body)
     }
 
-    pub(super) fn is_receiving(&self) -> bool {
+    pub(crate) fn is_receiving(&self) -> bool {
         self.incoming.is_some()
     }
 
     /// The receipt for this tick, if fragments are arriving. It is repeated, because a relay
     /// disconnects a member that is silent. A body that has stalled is dropped.
-    pub(super) fn receipt(&mut self, now: Time) -> Option<PeerBody<'static>> {
+    pub(crate) fn receipt(&mut self, now: Time) -> Option<PeerBody<'static>> {
         self.incoming.take_if(|incoming| now.since(incoming.received_at) > LINK_IDLE_MS);
         self.incoming
             .as_ref()

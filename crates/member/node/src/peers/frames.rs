@@ -73,3 +73,21 @@ impl Peers {
         self.by_name.iter_mut().filter_map(|(_, peer)| receipt(peer)).collect()
     }
 }
+
+/// Groups messages so that no frame is too large. A single message always fits, because raft limits
+/// an append to `RAFT_BATCH_BYTES` plus one request.
+pub(crate) fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
+    let mut groups: Vec<Vec<&[u8]>> = Vec::new();
+    let mut left = 0usize;
+    for message in messages {
+        match groups.last_mut().filter(|_| message.len() <= left) {
+            Some(group) => group.push(message),
+            None => {
+                groups.push(vec![message]);
+                left = 2 * api::limits::RAFT_BATCH_BYTES;
+            }
+        }
+        left = left.saturating_sub(message.len());
+    }
+    groups
+}

@@ -18,11 +18,10 @@
 //! This file has the list of peers. The other methods of [`Peers`] are in `links`, `relay_session`,
 //! `handshake/table` and `frames`.
 
-mod budget;
 pub(crate) mod channel;
 pub(crate) mod cipher;
-mod fragments;
-mod frames;
+pub(crate) mod fragments;
+pub(crate) mod frames;
 pub(crate) mod handshake;
 mod links;
 #[cfg(feature = "testing")]

@@ -7,17 +7,13 @@ use api::identity::RaftId;
 use api::session::Call;
 
 use crate::clients::caller::{Caller, SessionAddress};
-use crate::clock::Time;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
+use crate::local::reachable_leader;
+use crate::peers::frames::split_into_frames;
 use crate::reads::read_index::{Read, ReadRequest};
-use crate::running::ready::split_into_frames;
-use crate::space::Space;
 use crate::waiting::Waiting;
 use crate::waiting::leader_requests::is_leader_request;
-
-/// The minimum time between leadership transfers to a server, because writes wait during each.
-const TRANSFER_INTERVAL_MS: u64 = 10_000;
 
 /// The parts that requests for the leader may touch.
 pub(crate) struct LeaderCalls<'a> {
@@ -69,38 +65,5 @@ impl LeaderCalls<'_> {
         let caller = Caller { session, id };
         let read = Read { caller, request: read_request, credentials: None, bytes, deadline };
         let _ = self.waiting.reads.add(read);
-    }
-}
-
-/// The leader, if it is reachable, and its term.
-pub(crate) fn reachable_leader(local: &Local, raft: &RaftNode) -> Option<(RaftId, u64)> {
-    if raft.is_leader() {
-        return Some((raft.id(), raft.term()));
-    }
-    let leader = raft.leader();
-    local.peers.up().contains(&leader).then(|| (RaftId(leader), raft.term()))
-}
-
-/// Transfers leadership to a native server if this leader is not one (a browser tab, say) and
-/// cannot reach some member. Members behind different relays do not reach each other, but
-/// voting servers are connected to all relays.
-pub(crate) fn transfer_to_server(
-    local: &Local,
-    raft: &mut RaftNode,
-    space: &Space,
-    transferred_at: &mut Option<Time>,
-) {
-    let now = local.now();
-    let own_urls = local.config.urls.get(&local.config.name);
-    let is_server = own_urls.is_some_and(|urls| !urls.client.is_empty());
-    let is_too_soon = transferred_at.is_some_and(|at| now < at + TRANSFER_INTERVAL_MS);
-    if !raft.is_leader() || is_server || is_too_soon || !local.peers.misses_member() {
-        return;
-    }
-    let mut servers = local.peers.servers_up();
-    // Skip servers that have reported a nearly full disk: they would transfer leadership back.
-    servers.retain(|peer| !space.peers.is_full(RaftId(*peer)));
-    if raft.transfer_leadership(&servers) {
-        *transferred_at = Some(now);
     }
 }

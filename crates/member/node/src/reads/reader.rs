@@ -9,7 +9,8 @@ use mvcc::Budget;
 
 use crate::clients::caller::Caller;
 use crate::consensus::raft_node::RaftNode;
-use crate::jobs::{JobKind, StoreScheduler};
+use crate::generations::JobKind;
+use crate::jobs::StoreScheduler;
 use crate::leases::Leases;
 use crate::local::Local;
 use crate::members::list::member_list;

@@ -11,9 +11,8 @@ pub(crate) mod paused_watches;
 use api::kv::{RangeRequest, RangeResponse};
 use mvcc::Store;
 
-use crate::fingerprint;
 use crate::retention::paused_watches::PausedWatches;
-use crate::state::schedule::Retention;
+use crate::rng::fingerprint;
 
 /// The most listings that hold history, and the time for which each waits for its next request.
 const LISTINGS_MAX: usize = 256;
@@ -30,6 +29,25 @@ struct Listing {
     /// The wall time, and without the promise the count of written bytes, at which the hold ends.
     expires_at: u64,
     last_byte: Option<u64>,
+}
+
+/// The history that a sleeping member keeps. It compacts at whichever limit comes first; 0 sets no
+/// limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retention {
+    /// A revision stays readable for this long after the next one, and at most for twice as long.
+    pub ms: u64,
+    /// The number of revisions that stay readable. There may be a tenth more.
+    pub revisions: i64,
+    /// The bytes of writes that stay readable. There may be twice as many.
+    pub bytes: u64,
+    /// The bytes of writes that stay beyond these limits for a watch that its client has paused.
+    pub watched_bytes: u64,
+    /// Whether a store whose quota or disk is full gives up history before these limits.
+    pub yields_to_quota: bool,
+    /// The revision whose changes, and all later ones, stay beyond these limits; or 0. Only
+    /// `yields_to_quota` and a client's compaction ignore it.
+    pub kept_from: i64,
 }
 
 #[derive(Default)]

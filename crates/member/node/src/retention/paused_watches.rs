@@ -3,7 +3,7 @@
 //!
 //! A session holds history from its first pause until its watches have caught up. The hold ends
 //! early if the client has not renewed it for [`IDLE_MS`], or if the writes that it holds exceed
-//! [`Retention::watched_bytes`](crate::state::schedule::Retention::watched_bytes).
+//! [`Retention::watched_bytes`](crate::retention::Retention::watched_bytes).
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -7,8 +7,9 @@
 pub(crate) mod elections;
 mod peer_frames;
 pub(crate) mod quiet;
-pub(crate) mod ready;
+mod ready;
 mod schedule;
+mod transfer;
 mod views;
 mod waits;
 
@@ -26,15 +27,16 @@ use crate::consensus::admission::Admission;
 use crate::consensus::catch_up::CatchUp;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::{RaftNode, RaftStart};
+use crate::generations::Next;
 use crate::host::config::Config;
-use crate::jobs::{Next, StoreScheduler};
+use crate::jobs::StoreScheduler;
 use crate::leases::Leases;
 use crate::local::Local;
+use crate::local::reachable_leader;
 use crate::members::changes;
 use crate::members::claims::Claims;
 use crate::members::reconfigure::Reconfigurer;
 use crate::proposals::dedup::DedupTable;
-use crate::reads::leader;
 use crate::reads::watches::Watches;
 use crate::running::elections::Elections;
 use crate::snapshots::Snapshots;
@@ -232,7 +234,7 @@ impl Running {
             || self.space.is_counting
             || self.has_more_entries
             || self.has_more_proposals
-            || leader_requests.has_unsent() && leader::reachable_leader(local, &self.raft).is_some()
+            || leader_requests.has_unsent() && reachable_leader(local, &self.raft).is_some()
             || paged_reads.iter().any(|(caller, _)| can_resume(caller))
             || reads.is_ready(|origin| !is_full(origin))
     }
@@ -272,7 +274,7 @@ impl Running {
     pub(crate) fn tick_members(&mut self, local: &mut Local, state: &Replicated) {
         self.reconfigurer(local, state).reconcile_voters();
         self.reconfigurer(local, state).revoke_overdue_invitation();
-        leader::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
+        transfer::transfer_to_server(local, &mut self.raft, &self.space, &mut self.transferred_at);
         self.comparer(local, state).tick();
         changes::disconnect_removed(local, state, &self.raft);
         self.watches.notify_progress(local, &state.store);

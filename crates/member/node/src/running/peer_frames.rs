@@ -10,7 +10,8 @@ use super::Running;
 use crate::consensus::guard::Rejection;
 use crate::host::config::LinkId;
 use crate::local::Local;
-use crate::snapshots::{Size, Slice};
+use crate::snapshots::Slice;
+use crate::space::space_check::Size;
 use crate::state::replicated::Replicated;
 
 const ROLLED_BACK: &str = "its log contradicts committed entries, so its directory was rolled back \

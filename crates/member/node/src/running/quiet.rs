@@ -16,7 +16,7 @@ use api::identity::RaftId;
 use super::Running;
 use crate::clock::Time;
 use crate::local::Local;
-use crate::reads::leader::reachable_leader;
+use crate::local::reachable_leader;
 use crate::state::replicated::Replicated;
 use crate::state::voting::is_spare_guest;
 

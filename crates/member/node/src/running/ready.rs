@@ -14,10 +14,11 @@ use super::Running;
 use crate::auth::Users;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::Step;
+use crate::generations::{JobKind, Next};
 use crate::host::notice::Notice;
 use crate::identity::Stored;
-use crate::jobs::{JobKind, Next};
 use crate::local::Local;
+use crate::peers::frames::split_into_frames;
 use crate::snapshots::transfers::send_piece_request;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
@@ -195,22 +196,4 @@ impl Running {
         local.notify(Notice::ReceivedSnapshot(state.store.bytes()));
         Ok(scheduler.record(Stored { generation: scheduler.next_generation(), anchor: position }))
     }
-}
-
-/// Groups messages so that no frame is too large. A single message always fits, because raft limits
-/// an append to `RAFT_BATCH_BYTES` plus one request.
-pub(crate) fn split_into_frames(messages: &[Vec<u8>]) -> Vec<Vec<&[u8]>> {
-    let mut groups: Vec<Vec<&[u8]>> = Vec::new();
-    let mut left = 0usize;
-    for message in messages {
-        match groups.last_mut().filter(|_| message.len() <= left) {
-            Some(group) => group.push(message),
-            None => {
-                groups.push(vec![message]);
-                left = 2 * api::limits::RAFT_BATCH_BYTES;
-            }
-        }
-        left = left.saturating_sub(message.len());
-    }
-    groups
 }

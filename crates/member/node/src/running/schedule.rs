@@ -4,19 +4,22 @@
 use api::Message;
 use api::kv::CompactionRequest;
 use api::lease::{LeaseKeepAliveRequest, LeaseRevokeRequest};
+use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::Request;
 use mvcc::job::Source;
 
 use super::Running;
 use crate::consensus::admission::Admit;
-use crate::jobs::Next;
+use crate::generations::Next;
 use crate::local::Local;
+use crate::retention::Retention;
 use crate::space::deletions;
 use crate::space::holds::awaits_archive;
+use crate::space::quota;
 use crate::state::command::Command;
 use crate::state::replicated::Replicated;
-use crate::state::schedule::{Retention, Upkeep};
-use crate::writes::quota;
+use crate::state::schedule::Upkeep;
+use crate::waiting::Until;
 
 impl Running {
     /// Whether this member leads, and has applied all entries of its earlier boots.
@@ -112,5 +115,17 @@ impl Running {
             || self.space.is_short()
             || needs_purge && local.now() < self.scheduler.history_until
             || needs_purge && self.scheduler.backups.hold_purges(local.now())
+    }
+
+    /// The request that disarms an alarm NOSPACE, if there is room again.
+    pub(crate) fn disarmament(&self, local: &Local, state: &Replicated) -> Option<Request> {
+        let member_id = state.alarms.members_with(AlarmType::NoSpace).next()?;
+        // A refused write is answered only when it finds the alarm.
+        let mut waits = self.waiting.waits.iter();
+        let is_awaited = waits.any(|wait| matches!(wait.until, Until::NoSpaceAlarm));
+        let action = AlarmAction::Deactivate.into();
+        let alarm = AlarmType::NoSpace.into();
+        (quota::has_room(local, state) && !self.space.is_short() && !is_awaited)
+            .then_some(Request::Alarm(AlarmRequest { action, member_id, alarm }))
     }
 }

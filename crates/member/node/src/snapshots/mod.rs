@@ -49,8 +49,7 @@ use raft::eraftpb::Message;
 pub(crate) use self::slices::Slice;
 use self::slices::{Joined, Sliced};
 use crate::clock::Time;
-use crate::jobs::{JobKind, Next};
-pub(crate) use crate::space::space_check::{Size, SpaceCheck};
+use crate::generations::{JobKind, Next};
 use crate::state::applied_state::AppliedState;
 
 /// The delay before an offer is retried, and the minimum delay before a request is retried.

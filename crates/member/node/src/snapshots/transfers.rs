@@ -13,9 +13,10 @@ use crate::consensus::guard::Rejection;
 use crate::consensus::raft_node::RaftNode;
 use crate::host::notice::Notice;
 use crate::local::Local;
-use crate::snapshots::{Piece, PieceRequest, Size, Slice, Snapshots};
+use crate::snapshots::{Piece, PieceRequest, Slice, Snapshots};
 use crate::space::Space;
 use crate::space::disk::DiskCondition;
+use crate::space::space_check::Size;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 

@@ -14,7 +14,7 @@ use crate::state::command::Command;
 
 impl Disk<'_> {
     /// Disarms this member's alarm for its disk, once the disk has had room for a while. A
-    /// member without an operator has [another rule](crate::writes::quota).
+    /// member without an operator has [another rule](crate::space::quota).
     pub(crate) fn disarm_own(&mut self, is_catching_up: bool) {
         let me = self.raft.id();
         let now = self.local.now();

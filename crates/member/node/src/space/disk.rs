@@ -9,8 +9,8 @@
 //!              ▲─── a job succeeds, and no flush waits; or a snapshot is installed ──┘
 //! ```
 
+use super::space_check::SpaceCheck;
 use crate::clock::Time;
-use crate::snapshots::SpaceCheck;
 
 /// How long a disk counts as full after it had no space for a snapshot.
 const SNAPSHOT_FULL_MS: u64 = 3000;

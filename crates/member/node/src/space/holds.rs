@@ -14,6 +14,7 @@
 use api::maintenance::AlarmType;
 use mvcc::base::SharedBase;
 
+use crate::host::notice::Holder;
 use crate::local::Local;
 use crate::space::Space;
 use crate::state::replicated::Replicated;
@@ -24,19 +25,6 @@ const QUOTA_MARGIN_BYTES: u64 = 256 * 1024 * 1024;
 /// No reader gives way for less than this part of the quota or of a flush, whichever is smaller.
 const QUOTA_DIVISOR: u64 = 256;
 const FLUSH_DIVISOR: u64 = 16;
-
-/// A reader that needs compacted revisions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Holder {
-    /// The archive.
-    Archive,
-    /// A backup.
-    Backup,
-    /// A snapshot for a follower.
-    Snapshot,
-    /// A replica or another client that reads the whole history.
-    History,
-}
 
 impl Holder {
     pub(crate) fn gives_way(self, is_urgent: bool, is_awaited: bool) -> bool {

@@ -14,6 +14,7 @@ pub(crate) mod disk;
 pub(crate) mod holds;
 pub(crate) mod monitor;
 pub(crate) mod peers;
+pub(crate) mod quota;
 pub(crate) mod space_check;
 
 use api::identity::RaftId;

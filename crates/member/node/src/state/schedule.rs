@@ -17,32 +17,13 @@ use api::session::Response;
 use api::{Error, Result};
 use mvcc::{DenseMap, Store};
 
-use crate::leases::millis;
+use crate::clock::millis;
 use crate::local::Local;
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
 /// The most leases that are revoked with one sync. A request may have to wait for as many.
 pub(crate) const EXPIRY_BATCH: usize = 128;
-
-/// The history that a sleeping member keeps. It compacts at whichever limit comes first; 0 sets no
-/// limit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Retention {
-    /// A revision stays readable for this long after the next one, and at most for twice as long.
-    pub ms: u64,
-    /// The number of revisions that stay readable. There may be a tenth more.
-    pub revisions: i64,
-    /// The bytes of writes that stay readable. There may be twice as many.
-    pub bytes: u64,
-    /// The bytes of writes that stay beyond these limits for a watch that its client has paused.
-    pub watched_bytes: u64,
-    /// Whether a store whose quota or disk is full gives up history before these limits.
-    pub yields_to_quota: bool,
-    /// The revision whose changes, and all later ones, stay beyond these limits; or 0. Only
-    /// `yields_to_quota` and a client's compaction ignore it.
-    pub kept_from: i64,
-}
 
 /// The long work on the store's file that a sleeping member has in progress. If the member is
 /// killed meanwhile, its host has to start it again.

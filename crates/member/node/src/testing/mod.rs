@@ -3,8 +3,8 @@
 
 mod impostor;
 mod keyring;
+mod messages;
 pub mod old_data;
-mod view;
 
 pub use crate::peers::memory_snapshot::MemorySnapshot;
 use api::frame::PeerBody;
@@ -15,15 +15,16 @@ use api::session::Request;
 use bytes::Bytes;
 pub use impostor::Impostor;
 pub use keyring::Keyring;
+pub use messages::{RaftMessage, read_message};
 use mvcc::base::SharedBase;
 use prost::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType, HardState, Message, MessageType};
-pub use view::{LogView, MemberChange, MemberView, RaftMessage, read_message};
 use wal::{Record, Recovered};
 
 use crate::consensus::log::LogPosition;
 use crate::consensus::request_id::RequestId;
 use crate::identity::Stored;
+pub use crate::node::view::{LogView, MemberChange, MemberView, RaftView};
 use crate::slot;
 use crate::state::applied_state::AppliedState;
 use crate::state::command::Command;
@@ -336,31 +337,6 @@ pub fn show_record(record: &Record, name: &dyn Fn(u64) -> String) -> String {
         },
         Record::Set { slot, .. } => format!("slot {slot}"),
     }
-}
-
-/// The state of raft on a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RaftView {
-    /// The member's raft id.
-    pub id: u64,
-    /// The current term.
-    pub term: u64,
-    /// Whether the member leads.
-    pub leads: bool,
-    /// Whether the member has a vote, by the changes of members that it has applied.
-    pub votes: bool,
-    /// Whether the member is the only voter. There may be learners.
-    pub is_only_voter: bool,
-    /// The last index that the member knows to be committed.
-    pub commit: u64,
-    /// Index and term of the last entry that is no longer in its log.
-    pub anchor: (u64, u64),
-    /// The last index of the member's log.
-    pub last: u64,
-    /// The last index that is applied to its store.
-    pub applied: u64,
-    /// The revision of the member's store.
-    pub revision: i64,
 }
 
 /// The request in an entry that changes the store, with the nonce of the boot that received it and

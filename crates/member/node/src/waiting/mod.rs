@@ -11,7 +11,6 @@ use api::identity::RaftId;
 use api::session::{Answer, Response};
 use api::{Bytes, Error, Message, Result};
 
-use crate::auth::Passwords;
 use crate::clients::caller::{ASKED_SESSION, Caller, Origin, SessionAddress};
 use crate::clock::Time;
 use crate::consensus::raft_node::RaftNode;
@@ -21,6 +20,7 @@ use crate::reads::paged_read::PagedRead;
 use crate::reads::read_index::Reads;
 use crate::state::replicated::Replicated;
 use crate::waiting::leader_requests::LeaderRequests;
+use crate::writes::passwords::Passwords;
 
 /// The slowest progress of large writes for which requests wait. A write may cross a line three
 /// times, or once for each follower.

@@ -4,7 +4,8 @@
 //! [`propose`] appends it to the log, or forwards it to the leader. A guest [`repeats`] what was
 //! lost on that way.
 
+pub(crate) mod passwords;
 pub(crate) mod propose;
-pub(crate) mod quota;
 pub(crate) mod repeats;
+pub(crate) mod reserve;
 pub(crate) mod writer;

@@ -20,8 +20,8 @@ use api::identity::RaftId;
 use super::propose::Proposer;
 use crate::clock::Time;
 use crate::local::Local;
+use crate::local::reachable_leader;
 use crate::proposals::dedup::WriteStatus;
-use crate::reads::leader::reachable_leader;
 use crate::running::Running;
 use crate::state::replicated::Replicated;
 

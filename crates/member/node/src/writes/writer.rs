@@ -8,9 +8,9 @@ use api::maintenance::AlarmType;
 use api::session::Request;
 use api::{Code, Error, Result};
 
-use super::quota;
+use super::passwords::PasswordRequest;
 use super::repeats::REPEAT_MS;
-use crate::auth::{AuthInfo, Hashing, PasswordRequest, token_prefix};
+use crate::auth::{AuthInfo, Hashing, token_prefix};
 use crate::clients::caller::{Caller, Origin, SessionAddress};
 use crate::clock::Time;
 use crate::consensus::raft_node::RaftNode;
@@ -19,6 +19,7 @@ use crate::local::Local;
 use crate::space::alarm::Cause;
 use crate::space::deletions;
 use crate::space::monitor::Disk;
+use crate::space::quota;
 use crate::space::{FULL_DISK, Space};
 use crate::state::alarms::needs_space;
 use crate::state::command::Command;
@@ -81,7 +82,7 @@ impl Writer<'_> {
         let me = self.local.requester(self.raft.id());
         let deadline = self.local.request_deadline();
         let ordered_key = match &request {
-            Request::Put(put) if self.local.orders_puts => Some(crate::fingerprint(&put.key)),
+            Request::Put(put) if self.local.orders_puts => Some(crate::rng::fingerprint(&put.key)),
             _ => None,
         };
         let command = Command {

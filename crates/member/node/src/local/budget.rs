@@ -4,8 +4,8 @@
 
 use api::identity::RaftId;
 
-use super::fragments::Fragments;
 use crate::local::Local;
+use crate::peers::fragments::Fragments;
 use crate::state::membership::Members;
 
 /// A member may always have this fraction of the budget in flight, so slow ones stop nobody else.

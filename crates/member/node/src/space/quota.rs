@@ -1,20 +1,15 @@
 //! How a sleeping member, which has no operator, deals with its quota: it disarms NOSPACE once it
-//! has room again, may give up history to make room, and has a reserve for its host.
+//! has room again, and may give up history to make room.
 
 use api::kv::CompactionRequest;
-use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
+use api::maintenance::AlarmType;
 use api::session::Request;
-use mvcc::{Budget, check};
+use mvcc::check;
 
-use super::writer::Writer;
-use crate::auth::AuthInfo;
-use crate::clients::caller::{Caller, SessionAddress};
 use crate::local::Local;
-use crate::running::Running;
 use crate::space::Space;
 use crate::state::alarms::needs_space;
 use crate::state::replicated::Replicated;
-use crate::waiting::Until;
 
 /// The overhead that etcd's quota check adds to each write, besides key and value.
 const WRITE_OVERHEAD_BYTES: u64 = 256;
@@ -22,15 +17,6 @@ const WRITE_OVERHEAD_BYTES: u64 = 256;
 /// A store has room again once this part of its quota is free, or [`ROOM_BYTES`].
 const ROOM_DIVISOR: u64 = 16;
 const ROOM_BYTES: u64 = 1024 * 1024;
-
-/// The session of the host whose writes may exceed the quota by the reserve. The host holds history
-/// back until it has made these writes, so their refusal would keep the store full.
-pub const RESERVE_SESSION: u64 = 1_000_000_000_000_000;
-/// The reserve is as large as the quota, within these bounds.
-const RESERVE_MIN_BYTES: u64 = 1024 * 1024;
-const RESERVE_MAX_BYTES: u64 = 64 * 1024 * 1024;
-/// The keys of leases whose permissions are checked for a write into the reserve.
-const RESERVE_LEASE_KEYS: usize = 1024;
 
 /// A full store keeps the tombstones of its newest revision only up to this size, unless even
 /// fewer keep a flush stuck.
@@ -43,7 +29,7 @@ pub(crate) fn write_bytes(request: &Request) -> u64 {
 
 /// Whether NOSPACE can end. A member that has compacted all that it may will get no more room, so
 /// any room counts.
-fn has_room(local: &Local, state: &Replicated) -> bool {
+pub(crate) fn has_room(local: &Local, state: &Replicated) -> bool {
     let quota = local.config.limits.quota_bytes;
     let kept = local
         .policies
@@ -139,42 +125,4 @@ pub(crate) fn final_compaction(
         && !is_held
         && store.ends_with_tombstones(kept_bytes);
     is_due.then(|| CompactionRequest { revision: store.revision() + 1, physical: false }.into())
-}
-
-impl Writer<'_> {
-    /// Whether the quota refuses a write, and the reserve takes it. Such a write is applied without
-    /// the checks of alarms and of the keys of its leases, so they are made here.
-    pub(crate) fn takes_reserve(&self, caller: Caller, request: &Request, auth: &AuthInfo) -> bool {
-        let Self { local, state, space, waiting, .. } = self;
-        if local.policies.has_operator()
-            || local.sessions.find(caller.session) != Some(SessionAddress::host(RESERVE_SESSION))
-            || !needs_space(request)
-        {
-            return false;
-        }
-        let Replicated { store, alarms, users, .. } = state;
-        let quota = local.config.limits.quota_bytes;
-        let size = store.bytes() + waiting.proposals.bytes() as u64 + write_bytes(request);
-        (size > quota || alarms.has(AlarmType::NoSpace) || space.alarm.is_pending())
-            && size.saturating_sub(quota) <= quota.clamp(RESERVE_MIN_BYTES, RESERVE_MAX_BYTES)
-            && !space.disk.is_low()
-            && !alarms.has(AlarmType::Corrupt)
-            && users.lease_keys(auth, request, store).is_none_or(|mut keys| {
-                matches!(keys.step(store, &mut Budget::new(RESERVE_LEASE_KEYS)), Ok(true))
-            })
-    }
-}
-
-impl Running {
-    /// The request that disarms an alarm NOSPACE, if there is room again.
-    pub(crate) fn disarmament(&self, local: &Local, state: &Replicated) -> Option<Request> {
-        let member_id = state.alarms.members_with(AlarmType::NoSpace).next()?;
-        // A refused write is answered only when it finds the alarm.
-        let mut waits = self.waiting.waits.iter();
-        let is_awaited = waits.any(|wait| matches!(wait.until, Until::NoSpaceAlarm));
-        let action = AlarmAction::Deactivate.into();
-        let alarm = AlarmType::NoSpace.into();
-        (has_room(local, state) && !self.space.is_short() && !is_awaited)
-            .then_some(Request::Alarm(AlarmRequest { action, member_id, alarm }))
-    }
 }

@@ -1,6 +1,8 @@
 //! The parts that a member has in every phase, and that are not replicated: who it is, its time,
 //! and its connections to its host, its peers and its clients.
 
+mod budget;
+
 use api::Result;
 use api::frame::{CloseCode, Frame, PeerBody};
 use api::identity::RaftId;
@@ -12,6 +14,7 @@ use crate::clients::header_fields::HeaderFields;
 use crate::clients::sessions::Sessions;
 use crate::clients::sidecar::Sidecar;
 use crate::clock::{Clock, Time};
+use crate::consensus::raft_node::RaftNode;
 use crate::consensus::request_id::Requester;
 use crate::host::config::{Config, LinkId};
 use crate::host::io::Output;
@@ -211,4 +214,13 @@ impl Local {
         };
         self.sessions.deliver(caller.session, message, &mut self.outbox);
     }
+}
+
+/// The leader, if it is reachable, and its term.
+pub(crate) fn reachable_leader(local: &Local, raft: &RaftNode) -> Option<(RaftId, u64)> {
+    if raft.is_leader() {
+        return Some((raft.id(), raft.term()));
+    }
+    let leader = raft.leader();
+    local.peers.up().contains(&leader).then(|| (RaftId(leader), raft.term()))
 }
