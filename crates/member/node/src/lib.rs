@@ -15,18 +15,19 @@
 //! Every output that depends on a [`Batch`](wal::Batch) is held back until the host reports with
 //! [`Input::Persisted`] that the batch is durable. If a sync fails, the host must drop the node.
 //!
-//! `node` dispatches the inputs and forms the cluster, and `running` connects the parts once raft
-//! runs. The other folders have these parts, each of which owns its state:
+//! The folders follow subjects, and form layers: a module uses only those in the rows below its
+//! own, and those after it in its row. `cargo xtask verify` checks that.
 //!
-//! | folder | topic |
+//! | layer | modules |
 //! |---|---|
-//! | `consensus` | raft, its log, proposals and linearizable reads |
-//! | `state`, `auth` | the replicated state: members, alarms and users beside the store |
-//! | `peers` | the other members: handshakes, identities and sealed frames |
-//! | `formation` | the ways in which a cluster begins |
-//! | `clients` | sessions, and the requests that wait for an answer |
-//! | `maintenance` | flushes, snapshots, the expiry of leases, and comparisons |
-//! | `local` | the clock, the outbox and the phase of this member |
+//! | the order of work | `node` in every phase, `running` once raft runs |
+//! | requests | `requests`, `apply`, `writes`, `reads` |
+//! | upkeep | `jobs`, `snapshots`, `members`, `comparison`, `space`, `leases` |
+//! | what waits | `proposals`, `waiting` |
+//! | this member | `local`, `clients`, `peers`, `directories`, `identity`, `formation` |
+//! | what all members share | `state`, `consensus` |
+//! | the host's interface | `host`, `retention`, `auth` |
+//! | plain values | `generations`, `slot`, `rng`, `clock`, `sorted` |
 
 mod apply;
 mod auth;
@@ -80,8 +81,8 @@ pub use peers::cipher::Cipher;
 pub use peers::summary::{FrameSummary, summarize};
 pub use retention::Retention;
 pub use rng::splitmix64;
+pub use running::deadlines::SLOWEST_BYTES_PER_MS;
 pub use state::level::LEVEL;
 pub use state::schedule::Upkeep;
-pub use waiting::SLOWEST_BYTES_PER_MS;
 pub use writes::repeats::REPEAT_MS;
 pub use writes::reserve::RESERVE_SESSION;

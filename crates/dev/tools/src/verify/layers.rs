@@ -1,5 +1,5 @@
-//! Checks that the modules of `crates/kvorum` use only those below them, so that none is part of a
-//! circle.
+//! Checks that the modules of the crates `kvorum` and `node` use only those below them, so that
+//! none is part of a circle.
 
 use std::fs;
 use std::path::Path;
@@ -9,8 +9,12 @@ use anyhow::{Context, Result};
 use super::fail_if_any;
 use crate::root;
 
-/// The modules, the lowest first.
-const LAYERS: &[&str] = &[
+/// The sources of each crate, and its modules.
+const CRATES: [(&str, &[&str]); 2] =
+    [("crates/kvorum/src", KVORUM), ("crates/member/node/src", NODE)];
+
+/// The modules of `kvorum`, the lowest first.
+const KVORUM: &[&str] = &[
     "fuzz_harness",
     "directories",
     "file_modes",
@@ -36,9 +40,52 @@ const LAYERS: &[&str] = &[
     "main",
 ];
 
+/// The modules of `node`, the lowest first.
+const NODE: &[&str] = &[
+    "sorted",
+    "clock",
+    "rng",
+    "slot",
+    "generations",
+    "auth",
+    "retention",
+    "host",
+    "consensus",
+    "state",
+    "formation",
+    "identity",
+    "directories",
+    "peers",
+    "clients",
+    "local",
+    "waiting",
+    "proposals",
+    "leases",
+    "space",
+    "comparison",
+    "members",
+    "snapshots",
+    "jobs",
+    "reads",
+    "writes",
+    "apply",
+    "requests",
+    "running",
+    "node",
+    "testing",
+    "lib",
+];
+
 pub(super) fn check() -> Result<()> {
-    let (sources, mut all) = (root::path("crates/kvorum/src"), Vec::new());
-    let mut pending = vec![sources.clone()];
+    let mut all = Vec::new();
+    for (sources, layers) in CRATES {
+        all.extend(check_crate(&root::path(sources), layers)?);
+    }
+    fail_if_any(all)
+}
+
+fn check_crate(sources: &Path, layers: &[&str]) -> Result<Vec<String>> {
+    let (mut pending, mut all) = (vec![sources.to_owned()], Vec::new());
     while let Some(path) = pending.pop() {
         let context = || format!("cannot read {}", path.display());
         if path.is_dir() {
@@ -47,21 +94,23 @@ pub(super) fn check() -> Result<()> {
             }
         } else if path.extension().is_some_and(|kind| kind == "rs") && !path.ends_with("tests.rs") {
             let text = fs::read_to_string(&path).with_context(context)?;
-            all.extend(findings(path.strip_prefix(&sources)?, &text));
+            all.extend(findings(layers, path.strip_prefix(sources)?, &text));
         }
     }
-    fail_if_any(all)
+    Ok(all)
 }
 
 /// What a file, whose path is relative to `src`, uses of the modules above its own.
-fn findings(file: &Path, text: &str) -> Vec<String> {
-    let layer = |name: &str| LAYERS.iter().position(|layer| *layer == name);
+fn findings(layers: &[&str], file: &Path, text: &str) -> Vec<String> {
+    let layer = |name: &str| layers.iter().position(|layer| *layer == name);
     let name = file.display().to_string();
     let Some(own) = name.split(['/', '.']).next().and_then(layer) else {
         return vec![format!("the module of {name} is not listed in verify/layers.rs")];
     };
     let code: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    let code = code.join("\n");
+    // Enough steps of `super` lead to the crate, too.
+    let depth = file.components().count() - usize::from(file.ends_with("mod.rs"));
+    let code = code.join("\n").replace(&format!("\nuse {}", "super::".repeat(depth)), "\ncrate::");
     let paths = code.split("crate::").skip(1).flat_map(|rest| match rest.strip_prefix('{') {
         Some(list) => list.split(';').next().unwrap_or_default().split(',').collect(),
         None => vec![rest],
@@ -74,14 +123,22 @@ fn findings(file: &Path, text: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::findings;
+    use super::{KVORUM, NODE, findings};
 
     #[test]
     fn only_uses_of_higher_modules_are_found() {
-        let count = |file: &str, text| findings(file.as_ref(), text).len();
+        let count = |file: &str, text| findings(KVORUM, file.as_ref(), text).len();
         assert_eq!(count("server/mod.rs", "use crate::{log, server::flags};"), 0);
         assert_eq!(count("log.rs", "// See crate::server.\nuse crate::server::flags;"), 1);
         assert_eq!(count("transport/tls/mod.rs", "use crate::{log,\n  services, server};"), 2);
         assert_eq!(count("utils.rs", ""), 1);
+    }
+
+    #[test]
+    fn a_path_through_super_is_found_too() {
+        let count = |file: &str, text| findings(NODE, file.as_ref(), text).len();
+        assert_eq!(count("space/mod.rs", "\nuse super::running::Running;"), 1);
+        assert_eq!(count("space/disk.rs", "\nuse super::super::running::Running;"), 1);
+        assert_eq!(count("peers/frames.rs", "\nuse super::node::Other;"), 0);
     }
 }

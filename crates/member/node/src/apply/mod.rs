@@ -32,6 +32,7 @@ use crate::consensus::request_id::RequestId;
 use crate::leases::Leases;
 use crate::local::Local;
 use crate::members::changes::{Changes, sync_membership};
+use crate::proposals::Proposals;
 use crate::reads::watches::Watches;
 use crate::state::alarms::Alarms;
 use crate::state::applied_state::AppliedState;
@@ -71,6 +72,7 @@ pub(crate) struct Applier<'a> {
     pub(crate) local: &'a mut Local,
     pub(crate) state: &'a mut Replicated,
     pub(crate) raft: &'a mut RaftNode,
+    pub(crate) proposals: &'a mut Proposals,
     pub(crate) waiting: &'a mut Waiting,
     pub(crate) watches: &'a mut Watches,
     pub(crate) committed: &'a mut Committed,
@@ -132,8 +134,7 @@ impl Applier<'_> {
         let adopted = self.local.identity.adopt_origin(self.state.origin);
         self.local.outbox.record_raft(adopted.into_iter().collect());
         if let Some(checkpoint) = change.checkpoint {
-            let Self { local, state, raft, waiting, comparison, .. } = self;
-            let proposals = &mut waiting.proposals;
+            let Self { local, state, raft, proposals, comparison, .. } = self;
             Comparer { local, state, raft, proposals, comparison }.begin(position, checkpoint);
         }
         Ok(())
@@ -167,7 +168,7 @@ impl Applier<'_> {
         *self.committed = Committed::default();
         self.comparison.forget_store();
         sync_membership(self.local, self.state, self.raft)?;
-        for caller in self.waiting.proposals.take_sent_callers() {
+        for caller in self.proposals.take_sent_callers() {
             // Fail pending writes with a timeout: it is unknown whether the snapshot includes them.
             self.answer(caller, Err(Error::Timeout));
         }
@@ -436,7 +437,7 @@ impl Applier<'_> {
 
     fn mark_applied(&mut self, position: LogPosition) {
         self.state.applied = position.index;
-        self.waiting.proposals.term_applied(position.term);
+        self.proposals.term_applied(position.term);
         self.raft.applied(position.index);
     }
 
@@ -445,7 +446,7 @@ impl Applier<'_> {
         if id.raft != self.raft.id() || id.nonce != self.local.identity.boot().nonce {
             return None;
         }
-        self.waiting.proposals.take_caller(id.sequence)
+        self.proposals.take_caller(id.sequence)
     }
 
     fn changes(&mut self) -> Changes<'_> {

@@ -1,9 +1,7 @@
 //! The state that a member keeps for its clients, none of which is replicated.
 //!
-//! A request arrives in one of the [`sessions`], and a [`caller`] says where its answer goes. Until
-//! then it is [`waiting`] for a condition, is read [in pages](paged_read), or is on its way
-//! [to the leader](leader_requests). The [`backlog`] keeps a slow client from delaying raft's
-//! messages on the same link.
+//! A request arrives in one of the [`sessions`], and a [`caller`] says where its answer goes. The
+//! [`backlog`] keeps a slow client from delaying raft's messages on the same link.
 
 pub(crate) mod backlog;
 pub(crate) mod caller;

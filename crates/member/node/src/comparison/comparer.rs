@@ -357,7 +357,7 @@ impl Comparer<'_> {
     /// may be the member that differs. A guest must not be able to stop the cluster.
     fn raise_alarms(&mut self, verdict: Verdict) {
         let me = self.raft.id();
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(self.state);
         let Some(round) = &mut self.comparison.round else { return };
         let is_permanent =
             |id: &RaftId| self.state.members.get(*id).is_some_and(|m| !rules.is_guest(m));

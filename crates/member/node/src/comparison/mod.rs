@@ -16,7 +16,7 @@
 //! is not confirmed, the histories of both are compared.
 //!
 //! A member that is down, has skipped the entry by a snapshot, or has compacted before its hash was
-//! complete, is *not compared*. [`crate::running`] has the exchange, in `compare.rs`.
+//! complete, is *not compared*. [`comparer`] has the exchange.
 
 pub(crate) mod comparer;
 

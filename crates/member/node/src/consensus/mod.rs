@@ -1,14 +1,14 @@
-//! Raft, and the paths of writes and reads through it.
+//! Raft and its log. This folder treats the commands in the entries as bytes.
 //!
 //! ```text
-//!  a write ─► proposals ─► admission ─┐                  ┌─► committed ─► applied by `running`
-//!  a read ──► read_index ─────────────┼─► raft_node ─► log
-//!  a peer's message ─► guard ─────────┘                  └─► batches for the disk (`unsynced`)
+//!  a command ─► admission ────┐                  ┌─► committed entries, confirmed reads
+//!  a ReadIndex request ───────┼─► raft_node ─► log
+//!  a peer's message ─► guard ─┘                  └─► batches for the disk (`unsynced`)
 //! ```
 //!
 //! Only [`raft_node`] calls the crate `raft`. It sends a message that depends on the log only once
-//! that is durable. Each entry holds one [`command`], which carries the [id](request_id) by which
-//! the member that has proposed it finds the caller.
+//! that is durable. Each command carries the [id](request_id) by which the member that has proposed
+//! it finds the caller.
 
 pub(crate) mod admission;
 pub(crate) mod catch_up;

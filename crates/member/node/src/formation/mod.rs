@@ -1,10 +1,8 @@
 //! The ways in which a cluster begins. Each ends with a list of initial members in the log.
 //!
 //! Members with empty directories first [search](cluster_search) for a cluster that exists
-//! already. If there is none, they agree on the list by a ballot: see [`bootstrap`]. The other
-//! modules prepare a directory before its node starts: from a [backup](restored), from
-//! [etcd's data](from_etcd), or from [an older format](converted). Members accept each other only
-//! if their logs have the same [`beginning`].
+//! already. If there is none, they agree on the list by a ballot: see [`bootstrap`]. Members accept
+//! each other only if their logs have the same [`beginning`].
 
 pub(crate) mod beginning;
 pub(crate) mod bootstrap;

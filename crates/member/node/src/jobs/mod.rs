@@ -1,4 +1,4 @@
-//! The state from which `jobs/runner.rs` chooses the next *job*, a background task on the store's
+//! The state from which [`runner`] chooses the next *job*, a background task on the store's
 //! file. Each such file is a numbered *generation*; a snapshot or a copy creates the next one.
 //!
 //! [`Job`] is the request to the host, and [`Done`](mvcc::job::Done) its answer.

@@ -6,7 +6,7 @@
 //!      ▲          one at a time                         the log is cut
 //!      └───────────────────────────────────────────────────────┘
 //!
-//!  receive a peer's snapshot        Begin, Fill …, Finish   before all other jobs (snapshots.rs)
+//!  receive a peer's snapshot        Begin, Fill …, Finish   before all other jobs (`snapshots`)
 //!  write recent changes to disk     Flush                   by size, or for a compaction
 //!  delete compacted revisions       Purge                   while there are compacted revisions
 //!  shrink a mostly empty file       Begin, Copy …, Finish   between flushes; also for Defragment

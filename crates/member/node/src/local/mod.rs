@@ -5,7 +5,7 @@ mod budget;
 
 use api::Result;
 use api::frame::{CloseCode, Frame, PeerBody};
-use api::identity::RaftId;
+use api::identity::{ClusterId, RaftId};
 use api::report::{MemberReport, Role};
 use api::session::{Answer, Response, ServerMessage};
 
@@ -29,7 +29,8 @@ use crate::peers::{Handshake, Peers};
 use crate::retention::Retained;
 use crate::rng::Rng;
 use crate::state::applied_state::AppliedState;
-use crate::state::membership::Members;
+use crate::state::membership::{Members, Rules};
+use crate::state::replicated::Replicated;
 
 pub(crate) struct Local {
     pub(crate) config: Config,
@@ -186,6 +187,12 @@ impl Local {
             Some(formation) => Members::formed(formation, &self.config.learners),
             None => members,
         }
+    }
+
+    /// The rules of membership at the cluster's level.
+    pub(crate) fn rules(&self, state: &Replicated) -> Rules {
+        let cluster = self.identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
+        Rules::new(cluster, state.level)
     }
 
     pub(crate) fn header_fields(&self, term: u64) -> HeaderFields {

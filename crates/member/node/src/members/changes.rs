@@ -42,7 +42,7 @@ impl Changes<'_> {
         if lease != 0 && self.state.store.lease(lease).is_none() {
             return Err(Error::LeaseNotFound);
         }
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(self.state);
         let has_copy = matches!(request, Request::MemberRemove(remove)
             if self.state.members.get(RaftId(remove.id)).is_some_and(ClusterMember::is_started));
         let member_id = self.state.members.apply(rules, id, request)?;
@@ -79,7 +79,7 @@ impl Changes<'_> {
     /// on all connections to it.
     pub(crate) fn apply_claim(&mut self, index: u64, claim: Claim) -> Result<(), String> {
         let Claim { id, name, incarnation, key, .. } = claim.clone();
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(self.state);
         if !self.state.members.claim(rules, claim) {
             return Ok(());
         }

@@ -25,8 +25,8 @@ pub(crate) fn member_list(local: &Local, state: &Replicated) -> MemberListRespon
             peer_urls: peer_urls(local, state, &member.name, Some(member.id)),
             client_urls: peer.map_or(&urls.client, |peer| &peer.client_urls).clone(),
             // Do not list a guest as a learner: unlike etcd's learners, it serves clients.
-            is_learner: member.learner && !state.rules(&local.identity).is_guest(member),
-            is_guest: state.rules(&local.identity).is_guest(member),
+            is_learner: member.learner && !local.rules(state).is_guest(member),
+            is_guest: local.rules(state).is_guest(member),
             // A member that sleeps has no peers, and needs no key.
             lacks_key: member.is_started()
                 && member.key.is_none()

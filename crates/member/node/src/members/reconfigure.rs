@@ -287,6 +287,6 @@ impl Reconfigurer<'_> {
     }
 
     pub(crate) fn rules(&self) -> Rules {
-        self.state.rules(&self.local.identity)
+        self.local.rules(self.state)
     }
 }

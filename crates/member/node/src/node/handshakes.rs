@@ -183,7 +183,7 @@ impl Node {
             invitation: self.local.config.membership.invitation,
             is_permanent: self.local.config.membership.is_permanent,
             shown_name: &self.local.config.shown_name,
-            rules: self.state.rules(&self.local.identity),
+            rules: self.local.rules(&self.state),
             members: &self.state.members,
             applied: self.state.applied,
             raft,

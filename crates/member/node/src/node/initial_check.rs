@@ -49,7 +49,7 @@ impl Node {
 
     /// Has this member's data compared, unless it or the peer that has started again is a guest.
     pub(super) fn compare_after_restart_of(&mut self, peer: RaftId) {
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(&self.state);
         let is_guest = self.state.members.get(peer).is_some_and(|peer| rules.is_guest(peer));
         if let Some(running) =
             self.stage.running().filter(|_| !is_guest && compares_after_start(&self.local))

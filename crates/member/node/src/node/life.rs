@@ -107,6 +107,6 @@ impl Node {
         let Stage::Running(running) = &self.stage else { return true };
         let now = self.local.now();
         (!running.raft.is_leader() || transfer_deadline <= now)
-            && (running.waiting.is_empty() || drain_deadline <= now)
+            && (running.has_answered_all() || drain_deadline <= now)
     }
 }

@@ -35,7 +35,7 @@ impl Node {
             counts.differs |=
                 running.comparison.is_disputed() || running.comparison.conflict.is_some();
             counts.committed = running.raft.commit();
-            counts.proposals = running.waiting.proposals.len();
+            counts.proposals = running.proposals.len();
             let watchers = &running.watches.watchers;
             (counts.watchers, counts.slow_watchers) = (watchers.len(), watchers.slow_count());
             counts.events_pending = watchers.queued_events();
@@ -86,7 +86,7 @@ impl Node {
     /// Adds the lists that are too costly to make for each comparison with the last report. They
     /// change only together with its counters.
     fn add_details(&self, report: &mut MemberReport) {
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(&self.state);
         let guests = self.state.members.iter().filter(|member| rules.is_guest(member));
         let guests = Vec::from_iter(guests.map(|member| (member.id, &*member.name)));
         report.guests = guests.iter().map(|(_, name)| (*name).into()).collect();

@@ -51,11 +51,8 @@ impl Node {
     /// none. The host has to run the member then. `None` while it is catching up with the clock.
     pub fn alarm_at(&self) -> Option<u64> {
         let Stage::Running(running) = &self.stage else { return None };
-        let at = self
-            .local
-            .policies
-            .has_wall_leases()
-            .then(|| self.state.schedule.next_at(&self.local, &self.state))?;
+        let retention = self.local.policies.retention?;
+        let at = self.state.schedule.next_at(retention, &self.local.retained, &self.state);
         let is_known = running.has_replayed(&self.state)
             && !self.state.schedule.lacks_deadlines(&self.state.store);
         (is_known && at > self.local.clock.wall()).then_some(at)

@@ -121,7 +121,7 @@ impl Node {
     /// The members, as of the last entry that this member has applied.
     #[must_use]
     pub fn members_view(&self) -> Vec<MemberView> {
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(&self.state);
         let members = self.state.members.iter().map(|member| MemberView {
             id: member.id.0,
             name: member.is_started().then(|| member.name.clone()),
@@ -238,7 +238,7 @@ impl Node {
         let entry = raft.log().entry(index).filter(|entry| entry.term == raft.term())?;
         let command = command_of(entry).ok()?.filter(|_| index > self.state.applied)?;
         let mut members = self.state.members.clone();
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(&self.state);
         match command.status_change {
             Some(change) => members.apply_status_change(change),
             None => drop(members.apply(rules, command.id, &command.request).ok()?),

@@ -11,6 +11,7 @@ use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::local::reachable_leader;
 use crate::peers::frames::split_into_frames;
+use crate::reads::read_index::Reads;
 use crate::reads::read_index::{Read, ReadRequest};
 use crate::waiting::Waiting;
 use crate::waiting::leader_requests::is_leader_request;
@@ -20,6 +21,7 @@ pub(crate) struct LeaderCalls<'a> {
     pub(crate) local: &'a mut Local,
 
     pub(crate) raft: &'a RaftNode,
+    pub(crate) reads: &'a mut Reads,
     pub(crate) waiting: &'a mut Waiting,
 }
 
@@ -64,6 +66,6 @@ impl LeaderCalls<'_> {
         let read_request = ReadRequest::Call(request);
         let caller = Caller { session, id };
         let read = Read { caller, request: read_request, credentials: None, bytes, deadline };
-        let _ = self.waiting.reads.add(read);
+        let _ = self.reads.add(read);
     }
 }

@@ -1,5 +1,7 @@
 //! Large reads. They run in steps with a limited budget, so that they block no other work.
 
+use std::collections::VecDeque;
+
 use api::lease::LeaseTimeToLiveResponse;
 use api::maintenance::HashKvResponse;
 use api::session::{RangePartResponse, Request, Response};
@@ -7,6 +9,10 @@ use api::{Error, Result};
 use mvcc::{Budget, HashCursor, HistoryCursor, LeaseKeysCursor, RangeCursor, Store, TxnCursor};
 
 use crate::auth::LeaseKeys;
+use crate::clients::caller::Caller;
+
+/// The large reads in progress, in the order of their next steps.
+pub(crate) type PagedReads = VecDeque<(Caller, PagedRead)>;
 
 /// A read in progress.
 #[derive(Debug)]

@@ -14,7 +14,10 @@ use crate::jobs::StoreScheduler;
 use crate::leases::Leases;
 use crate::local::Local;
 use crate::members::list::member_list;
+use crate::proposals::Proposals;
 use crate::reads::paged_read::PagedRead;
+use crate::reads::paged_read::PagedReads;
+use crate::reads::read_index::Reads;
 use crate::space::holds::is_tight;
 use crate::space::{FULL_DISK, Space};
 use crate::state::command::Command;
@@ -31,6 +34,9 @@ pub(crate) struct Reader<'a> {
     pub(crate) local: &'a mut Local,
     pub(crate) state: &'a Replicated,
     pub(crate) raft: &'a mut RaftNode,
+    pub(crate) proposals: &'a mut Proposals,
+    pub(crate) reads: &'a mut Reads,
+    pub(crate) paged_reads: &'a mut PagedReads,
     pub(crate) waiting: &'a mut Waiting,
     pub(crate) leases: &'a Leases,
     pub(crate) scheduler: &'a mut StoreScheduler,
@@ -46,8 +52,7 @@ impl Reader<'_> {
         let me = self.local.requester(self.raft.id());
         let term = self.raft.term();
         let timeout = self.local.config.timing.read_retry_ms();
-        if let Some(context) = self.waiting.reads.next_context(me, self.local.now(), timeout, term)
-        {
+        if let Some(context) = self.reads.next_context(me, self.local.now(), timeout, term) {
             self.raft.read_index(context);
         }
     }
@@ -119,7 +124,7 @@ impl Reader<'_> {
     /// Reads as far as the budget allows. Most reads are complete after their first step.
     pub(crate) fn resume_read(&mut self, caller: Caller, mut read: PagedRead, budget: &mut Budget) {
         match read.step(&self.state.store, budget) {
-            Ok(None) => self.waiting.paged_reads.push_back((caller, read)),
+            Ok(None) => self.paged_reads.push_back((caller, read)),
             Ok(Some(Response::LeaseTimeToLive(lease))) => self.ask_for_ttl(caller, lease),
             Ok(Some(answer)) => match (read, answer) {
                 (PagedRead::History(cursor), Response::HistoryPart(part)) => {
@@ -150,7 +155,7 @@ impl Reader<'_> {
 
     /// Continues one paged read in round-robin order, skipping clients that cannot be sent more.
     pub(crate) fn resume_reads(&mut self) {
-        let paged_reads = &mut self.waiting.paged_reads;
+        let paged_reads = &mut self.paged_reads;
         let sessions = &self.local.sessions;
         // Also select a read whose session has ended, so that it is dropped below.
         let accepts = |(caller, _): &(Caller, PagedRead)| {
@@ -178,7 +183,7 @@ impl Reader<'_> {
             (now, renewal) => {
                 let me = self.local.requester(self.raft.id());
                 let command = Command { request: renewal, wall_ms: now, ..Command::default() };
-                self.waiting.proposals.add(me, caller, command, deadline)
+                self.proposals.add(me, caller, command, deadline)
             }
         };
         if let Err(error) = queued {

@@ -22,7 +22,10 @@ use crate::host::config::StorageLimits;
 use crate::jobs::StoreScheduler;
 use crate::leases::Leases;
 use crate::local::Local;
+use crate::proposals::Proposals;
 use crate::reads::paged_read::PagedRead;
+use crate::reads::paged_read::PagedReads;
+use crate::reads::read_index::Reads;
 use crate::reads::read_index::{Read, ReadRequest};
 use crate::reads::reader::Reader;
 use crate::reads::watches::Watches;
@@ -30,6 +33,7 @@ use crate::space::{FULL_DISK, Space};
 use crate::state::replicated::Replicated;
 use crate::waiting::leader_requests::is_leader_request;
 use crate::waiting::{Until, Waiting};
+use crate::writes::passwords::Passwords;
 use crate::writes::writer::Writer;
 
 /// The keys of a lease whose permissions are checked as soon as its renewal arrives. The check of
@@ -45,6 +49,10 @@ pub(crate) struct Frontend<'a> {
     pub(crate) local: &'a mut Local,
     pub(crate) state: &'a Replicated,
     pub(crate) raft: &'a mut RaftNode,
+    pub(crate) proposals: &'a mut Proposals,
+    pub(crate) passwords: &'a mut Passwords,
+    pub(crate) reads: &'a mut Reads,
+    pub(crate) paged_reads: &'a mut PagedReads,
     pub(crate) waiting: &'a mut Waiting,
     pub(crate) watches: &'a mut Watches,
     pub(crate) tokens: &'a mut Tokens,
@@ -65,7 +73,7 @@ impl Frontend<'_> {
     ) -> Result<()> {
         check::request(&request, &self.local.config.limits.requests)?;
         self.state.followed.check(&request)?;
-        let waiting_bytes = self.waiting.proposals.bytes() + self.waiting.reads.bytes();
+        let waiting_bytes = self.proposals.bytes() + self.reads.bytes();
         if waiting_bytes >= self.local.config.limits.waiting_bytes
             && check::request_bytes(&request) > SMALL_REQUEST_BYTES
         {
@@ -110,8 +118,8 @@ impl Frontend<'_> {
         let read =
             Read { caller, request: ReadRequest::Call(request), credentials, bytes, deadline };
         match (is_local, self.local.sessions.origin(caller.session)) {
-            (true, Some(origin)) => self.waiting.reads.add_ready(origin, read),
-            _ => self.waiting.reads.add(read),
+            (true, Some(origin)) => self.reads.add_ready(origin, read),
+            _ => self.reads.add(read),
         }
     }
 
@@ -180,7 +188,7 @@ impl Frontend<'_> {
         let deadline = self.local.request_deadline();
         let read =
             Read { caller, request: ReadRequest::Watch(create), credentials, bytes, deadline };
-        if let Err(error) = self.waiting.reads.add(read) {
+        if let Err(error) = self.reads.add(read) {
             self.refuse_watch(session, &error);
         }
     }
@@ -223,11 +231,11 @@ impl Frontend<'_> {
     /// is spent wait for the next turn.
     pub(crate) fn answer_reads(&mut self) {
         let sessions = &self.local.sessions;
-        self.waiting.reads.release_applied(self.state.applied, |session| sessions.origin(session));
+        self.reads.release_applied(self.state.applied, |session| sessions.origin(session));
         let mut budget = Budget::new(self.local.config.limits.read_keys);
         while !budget.is_spent() {
-            let (Waiting { reads, paged_reads, .. }, sessions) =
-                (&mut *self.waiting, &self.local.sessions);
+            let (reads, paged_reads) = (&mut *self.reads, &*self.paged_reads);
+            let sessions = &self.local.sessions;
             let paged_count = |origin| {
                 let of = |caller: &Caller| sessions.origin(caller.session) == Some(origin);
                 paged_reads.iter().filter(|(caller, _)| of(caller)).count()
@@ -387,13 +395,36 @@ impl Frontend<'_> {
     }
 
     fn writer(&mut self) -> Writer<'_> {
-        let Self { local, state, raft, waiting, space, .. } = self;
-        Writer { local, state, raft, waiting, space }
+        let Self { local, state, raft, proposals, passwords, waiting, space, .. } = self;
+        Writer { local, state, raft, proposals, passwords, waiting, space }
     }
 
     fn reader(&mut self) -> Reader<'_> {
-        let Self { local, state, raft, waiting, leases, scheduler, space, .. } = self;
-        Reader { local, state, raft, waiting, leases, scheduler, space }
+        let Self {
+            local,
+            state,
+            raft,
+            proposals,
+            reads,
+            paged_reads,
+            waiting,
+            leases,
+            scheduler,
+            space,
+            ..
+        } = self;
+        Reader {
+            local,
+            state,
+            raft,
+            proposals,
+            reads,
+            paged_reads,
+            waiting,
+            leases,
+            scheduler,
+            space,
+        }
     }
 
     pub(crate) fn answer(&mut self, caller: Caller, result: Result<Response>) {

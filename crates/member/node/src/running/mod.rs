@@ -1,9 +1,11 @@
-//! A member whose raft runs. [`Running`] owns the parts, and calls them in their order.
+//! A member whose raft runs. [`Running`] owns the state of each subject, and calls the subjects in
+//! their order.
 //!
-//! Each other file here does one job, through a struct that borrows the parts which that job may
-//! touch. Only `apply.rs` and `members.rs` change the replicated state; `jobs.rs` moves the store's
-//! data to disk.
+//! A subject acts through a struct that borrows only the parts which it may touch: see [`views`].
+//! The other files here have the steps that span several subjects. Only [`crate::apply`] changes
+//! the replicated state; [`crate::jobs`] moves the store's data to disk.
 
+pub(crate) mod deadlines;
 pub(crate) mod elections;
 mod peer_frames;
 pub(crate) mod quiet;
@@ -18,6 +20,7 @@ use api::{Error, Result};
 use mvcc::Watchers;
 use raft::eraftpb::ConfState;
 
+use self::deadlines::Grace;
 use crate::apply::committed::Committed;
 use crate::auth::Tokens;
 use crate::clients::caller::Caller;
@@ -36,7 +39,10 @@ use crate::local::reachable_leader;
 use crate::members::changes;
 use crate::members::claims::Claims;
 use crate::members::reconfigure::Reconfigurer;
+use crate::proposals::Proposals;
 use crate::proposals::dedup::DedupTable;
+use crate::reads::paged_read::PagedReads;
+use crate::reads::read_index::Reads;
 use crate::reads::watches::Watches;
 use crate::running::elections::Elections;
 use crate::snapshots::Snapshots;
@@ -44,6 +50,7 @@ use crate::space::Space;
 use crate::state::membership::Members;
 use crate::state::replicated::Replicated;
 use crate::waiting::Waiting;
+use crate::writes::passwords::Passwords;
 use crate::writes::propose;
 
 /// The parts of a [`Running`] member that exist before its raft starts.
@@ -64,7 +71,15 @@ pub(crate) struct Running {
     pub(crate) raft: RaftNode,
     pub(crate) elections: Elections,
     pub(crate) space: Space,
-    pub(crate) waiting: Waiting,
+    /// Writes, until they are applied.
+    pub(crate) proposals: Proposals,
+    /// Requests whose password the host is hashing.
+    passwords: Passwords,
+    /// Reads, until this member has applied all that they must see.
+    reads: Reads,
+    paged_reads: PagedReads,
+    waiting: Waiting,
+    grace: Grace,
     pub(crate) watches: Watches,
     pub(crate) comparison: Comparison,
     pub(crate) catch_up: CatchUp,
@@ -125,7 +140,12 @@ impl Running {
             raft,
             elections,
             space,
+            proposals: Proposals::default(),
+            passwords: Passwords::default(),
+            reads: Reads::default(),
+            paged_reads: PagedReads::default(),
             waiting: Waiting::default(),
+            grace: Grace::default(),
             watches: Watches::new(watchers, at),
             catch_up: CatchUp::default(),
             claims: Claims::default(),
@@ -150,20 +170,15 @@ impl Running {
         self.committed.holds_removal_of(self.raft.id())
     }
 
-    /// Withdraws a write whose caller no longer waits.
-    pub(crate) fn cancel(&mut self, caller: Caller) {
-        self.waiting.cancel(caller);
-    }
-
     /// Ends the watches of a session, and abandons its writes. If a leader is in reach they are
     /// still sent once, because a client may close its session right after its last write.
     pub(crate) fn end_session(&mut self, local: &Local, session: u64) {
         self.watches.watchers.end(session);
         let has_leader = self.raft.is_leader() || local.peers.up().contains(&self.raft.leader());
         let is_gone = |caller: Caller| caller.session == session;
-        self.waiting.proposals.abandon(is_gone, has_leader);
+        self.proposals.abandon(is_gone, has_leader);
         if !has_leader {
-            self.waiting.passwords.abandon(is_gone);
+            self.passwords.abandon(is_gone);
         }
     }
 
@@ -181,7 +196,7 @@ impl Running {
             state,
             &mut self.raft,
             (&mut self.leases, &mut self.space),
-            &mut self.waiting.proposals,
+            &mut self.proposals,
         );
         self.leader_calls(local).send_leader_requests();
         self.reader(local, state).begin_read();
@@ -225,7 +240,7 @@ impl Running {
 
     /// Whether there is work to do without any new input.
     pub(crate) fn has_pending_work(&self, local: &Local) -> bool {
-        let Waiting { reads, paged_reads, leader_requests, .. } = &self.waiting;
+        let Self { reads, paged_reads, waiting: Waiting { leader_requests, .. }, .. } = self;
         let is_full = |origin| local.sessions.is_link_full(origin);
         let can_resume =
             |caller: &Caller| !local.sessions.origin(caller.session).is_some_and(is_full);
@@ -251,9 +266,9 @@ impl Running {
         }
         let now = local.now();
         let timing = local.config.timing;
-        self.waiting.proposals.forget_recent(now.minus(timing.election_ms));
-        self.tick_repeats(local, state);
-        for caller in self.waiting.expire(now) {
+        self.proposals.forget_recent(now.minus(timing.election_ms));
+        self.proposer(local, state).tick_repeats();
+        for caller in self.expire(now) {
             self.answer(local, state, caller, Err(Error::Timeout));
         }
         self.waiting.leader_requests.retry(self.raft.term(), now, timing.read_retry_ms());
@@ -294,7 +309,7 @@ impl Running {
         if is_syncing && !self.raft.is_disk_stuck() {
             return;
         }
-        self.waiting.reads.restart();
+        self.reads.restart();
         // A follower forgets its leader, which may have been suspended on the same computer and
         // stepped down. If it still leads, its next heartbeat restores it. A quiet guest asks for
         // one.

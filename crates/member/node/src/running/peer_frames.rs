@@ -150,7 +150,7 @@ impl Running {
             _ if self.comparison.conflicts.contains_key(&from) => {}
             PeerBody::Fragment { bytes, .. } => {
                 self.raft.record_peer_activity(from.0, false);
-                self.waiting.record_progress(local.request_deadline());
+                self.extend_grace(local.request_deadline());
                 self.catch_up.receive(bytes.len());
             }
             PeerBody::Piece { rows: bytes, .. } | PeerBody::Slice { bytes, .. } => {
@@ -160,7 +160,7 @@ impl Running {
                 if local.peers.fragments(from).is_some_and(|it| it.handle_receipt(id, missing)) =>
             {
                 self.raft.record_peer_activity(from.0, true);
-                self.waiting.record_progress(local.request_deadline());
+                self.extend_grace(local.request_deadline());
             }
             _ => {}
         }

@@ -24,7 +24,7 @@ impl Running {
     /// The guests to which this leader sends no heartbeats now.
     pub(super) fn quiet_guests(&self, local: &Local, state: &Replicated) -> Vec<u64> {
         let members = &state.members;
-        let rules = state.rules(&local.identity);
+        let rules = local.rules(state);
         let mut guests = self.raft.settled_learners();
         guests.retain(|&id| is_spare_guest(members, rules, RaftId(id)));
         guests
@@ -33,7 +33,7 @@ impl Running {
     /// Asks for a heartbeat, if this member is a guest that needs one.
     pub(super) fn ask_for_heartbeat(&mut self, local: &mut Local, state: &Replicated) {
         let has_leader = self.raft.leader() != 0;
-        let is_needed = !has_leader || self.waiting.proposals.len() > 0;
+        let is_needed = !has_leader || self.proposals.len() > 0;
         if !is_needed || local.is_refused() || !self.is_spare_guest(local, state) {
             self.wake_at = None;
             return;
@@ -65,6 +65,6 @@ impl Running {
     }
 
     fn is_spare_guest(&self, local: &Local, state: &Replicated) -> bool {
-        is_spare_guest(&state.members, state.rules(&local.identity), self.raft.id())
+        is_spare_guest(&state.members, local.rules(state), self.raft.id())
     }
 }

@@ -6,12 +6,10 @@ use api::identity::RaftId;
 use mvcc::base::SharedBase;
 use mvcc::job::{Done, Source};
 use mvcc::{Budget, Revision};
-use prost::Message as _;
 use raft::eraftpb::{Message, MessageType};
 use wal::Record;
 
 use super::Running;
-use crate::auth::Users;
 use crate::consensus::log::LogPosition;
 use crate::consensus::raft_node::Step;
 use crate::generations::{JobKind, Next};
@@ -19,8 +17,8 @@ use crate::host::notice::Notice;
 use crate::identity::Stored;
 use crate::local::Local;
 use crate::peers::frames::split_into_frames;
+use crate::snapshots::arrival::Arrival;
 use crate::snapshots::transfers::send_piece_request;
-use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
 /// A probe is repeated several times in a round trip, so it has entries only up to this fraction of
@@ -80,7 +78,7 @@ impl Running {
         }
         local.outbox.record_raft(records);
         for read in reads {
-            self.waiting.reads.confirm(&read.request_ctx, read.index);
+            self.reads.confirm(&read.request_ctx, read.index);
         }
         self.committed.entries.extend(committed);
         Ok(true)
@@ -139,39 +137,18 @@ impl Running {
 
     /// Passes a complete snapshot to raft, which accepts or rejects it at once.
     fn snapshot_arrived(&mut self, local: &mut Local, state: &mut Replicated, base: SharedBase) {
-        let summary = base.summary();
-        let Some((from, mut message)) = self.snapshots.arrived(summary) else { return };
-        let end = Revision::first(summary.revision.saturating_add(1));
-        let applied_state = AppliedState::of(summary).unwrap_or_default();
-        let auth_revision = applied_state.users.as_ref().map_or(1, Users::revision);
-        let received = applied_state.applied;
-        let conf = local.members_in(applied_state).conf();
-        let me = self.raft.id().0;
-        let includes_me = conf.voters.contains(&me) || conf.learners.contains(&me);
-        let lacks_changes = |state: &Replicated| {
-            let lacks =
-                auth_revision < state.users.revision() || state.store.is_ahead_of(&*base)?;
-            Ok(lacks && state.applied <= received.index)
-        };
-        if self.transfers(local, state).stop_if_diverged(lacks_changes) {
-            return;
-        }
-        let metadata = message.mut_snapshot().mut_metadata();
-        // The base may have grown during the transfer, so update raft's message to the position
-        // actually received. If that is behind the offer (a new leader may have made it), or this
-        // member is not in the configuration, request more rows instead.
-        if received.index >= metadata.index && includes_me {
-            (metadata.index, metadata.term) = (received.index, received.term);
-            metadata.set_conf_state(conf);
-            self.snapshots.keep(base);
-            match self.raft.check_offer(from.0, &message.encode_to_vec()) {
-                Ok((message, _)) => self.raft.step_snapshot(message),
-                Err(_) => return self.snapshots.drop_incoming(),
-            }
-            if let Err(reason) = self.step_raft(local, state) {
-                return local.halt(reason);
+        let end = Revision::first(base.summary().revision.saturating_add(1));
+        match self.transfers(local, state).handle_arrival(base) {
+            Arrival::Dropped => return,
+            Arrival::Incomplete => {}
+            Arrival::Offered => {
+                if let Err(reason) = self.step_raft(local, state) {
+                    return local.halt(reason);
+                }
             }
         }
+
+        // Unless raft has taken the snapshot, the transfer goes on after its last row.
         let request = self.snapshots.resume(end, local.now());
         send_piece_request(local, request);
     }

@@ -54,7 +54,8 @@ impl Running {
         local.retained.update(retention, store, has_room, now);
         let watched_bytes = if has_room { retention.watched_bytes } else { 0 };
         local.retained.watches.update(watched_bytes, store, &self.watches.watchers, now);
-        let due = schedule.compaction(local, state).filter(|(at, _)| *at <= now);
+        let due =
+            schedule.compaction(retention, &local.retained, state).filter(|(at, _)| *at <= now);
         let has_freed = self.scheduler.has_freed;
         let compaction = due
             .map(|(_, revision)| CompactionRequest { revision, physical: false }.into())
@@ -74,7 +75,7 @@ impl Running {
     }
 
     fn propose_due(&mut self, local: &Local, request: Request) {
-        let id = self.waiting.proposals.next_id(local.requester(self.raft.id()));
+        let id = self.proposals.next_id(local.requester(self.raft.id()));
         let wall_ms = local.wall_ms();
         let command = Command { id, request, wall_ms, is_privileged: true, ..Command::default() };
         let command = command.encode_to_vec();
@@ -111,7 +112,7 @@ impl Running {
     /// Whether a request may time out, or something has to be tried again later.
     pub(crate) fn needs_ticks(&self, local: &Local, state: &Replicated) -> bool {
         let needs_purge = state.store.base().is_some_and(|base| base.summary().needs_purge());
-        !self.waiting.is_empty()
+        !self.has_answered_all()
             || self.space.is_short()
             || needs_purge && local.now() < self.scheduler.history_until
             || needs_purge && self.scheduler.backups.hold_purges(local.now())

@@ -21,12 +21,29 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Frontend<'a> {
-        let Self { raft, waiting, watches, tokens, leases, scheduler, space, comparison, .. } =
-            self;
+        let Self {
+            raft,
+            proposals,
+            passwords,
+            reads,
+            paged_reads,
+            waiting,
+            watches,
+            tokens,
+            leases,
+            scheduler,
+            space,
+            comparison,
+            ..
+        } = self;
         Frontend {
             local,
             state,
             raft,
+            proposals,
+            passwords,
+            reads,
+            paged_reads,
             waiting,
             watches,
             tokens,
@@ -42,8 +59,8 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Writer<'a> {
-        let Self { raft, waiting, space, .. } = self;
-        Writer { local, state, raft, waiting, space }
+        let Self { raft, proposals, passwords, waiting, space, .. } = self;
+        Writer { local, state, raft, proposals, passwords, waiting, space }
     }
 
     pub(super) fn reader<'a>(
@@ -51,8 +68,20 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Reader<'a> {
-        let Self { raft, waiting, leases, scheduler, space, .. } = self;
-        Reader { local, state, raft, waiting, leases, scheduler, space }
+        let Self { raft, proposals, reads, paged_reads, waiting, leases, scheduler, space, .. } =
+            self;
+        Reader {
+            local,
+            state,
+            raft,
+            proposals,
+            reads,
+            paged_reads,
+            waiting,
+            leases,
+            scheduler,
+            space,
+        }
     }
 
     pub(super) fn proposer<'a>(
@@ -60,13 +89,13 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Proposer<'a> {
-        let Self { raft, waiting, dedup, space, comparison, .. } = self;
-        Proposer { local, state, raft, waiting, dedup, space, comparison }
+        let Self { raft, proposals, waiting, dedup, space, comparison, .. } = self;
+        Proposer { local, state, raft, proposals, waiting, dedup, space, comparison }
     }
 
     pub(super) fn leader_calls<'a>(&'a mut self, local: &'a mut Local) -> LeaderCalls<'a> {
-        let Self { raft, waiting, .. } = self;
-        LeaderCalls { local, raft, waiting }
+        let Self { raft, reads, waiting, .. } = self;
+        LeaderCalls { local, raft, reads, waiting }
     }
 
     pub(super) fn reconfigurer<'a>(
@@ -83,8 +112,21 @@ impl Running {
         local: &'a mut Local,
         state: &'a mut Replicated,
     ) -> Applier<'a> {
-        let Self { raft, waiting, watches, committed, tokens, leases, comparison, .. } = self;
-        Applier { local, state, raft, waiting, watches, committed, tokens, leases, comparison }
+        let Self {
+            raft, proposals, waiting, watches, committed, tokens, leases, comparison, ..
+        } = self;
+        Applier {
+            local,
+            state,
+            raft,
+            proposals,
+            waiting,
+            watches,
+            committed,
+            tokens,
+            leases,
+            comparison,
+        }
     }
 
     pub(super) fn comparer<'a>(
@@ -92,8 +134,8 @@ impl Running {
         local: &'a mut Local,
         state: &'a Replicated,
     ) -> Comparer<'a> {
-        let Self { raft, waiting, comparison, .. } = self;
-        Comparer { local, state, raft, proposals: &mut waiting.proposals, comparison }
+        let Self { raft, proposals, comparison, .. } = self;
+        Comparer { local, state, raft, proposals, comparison }
     }
 
     pub(super) fn jobs<'a>(
@@ -122,7 +164,7 @@ impl Running {
     }
 
     pub(crate) fn disk<'a>(&'a mut self, local: &'a mut Local, state: &'a Replicated) -> Disk<'a> {
-        let Self { raft, waiting, space, .. } = self;
-        Disk { local, state, raft, proposals: &mut waiting.proposals, space }
+        let Self { raft, proposals, space, .. } = self;
+        Disk { local, state, raft, proposals, space }
     }
 }

@@ -31,6 +31,7 @@
 //! A restored store may have a row, or a list of leases or users, that no frame can hold. So a
 //! large piece is sent in *slices*.
 
+pub(crate) mod arrival;
 mod slices;
 pub(crate) mod transfers;
 

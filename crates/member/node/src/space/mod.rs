@@ -3,7 +3,9 @@
 //! there is still space for raft's own records, deletions and compactions.
 //!
 //! [`disk`] has the condition of this member's disk, [`peers`] that of the others. [`alarm`]
-//! decides when this member raises its alarm, and [`disarming`] when it disarms it.
+//! decides when this member raises its alarm, and [`disarming`] when it disarms it; [`monitor`] and
+//! [`disarm`] act on these decisions. The rules for a store that is full are in [`deletions`],
+//! [`holds`] and [`quota`].
 
 pub(crate) mod alarm;
 pub(crate) mod alarm_slot;

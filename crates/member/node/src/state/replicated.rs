@@ -1,17 +1,15 @@
 //! The replicated state: what follows from the log, alike on every member.
 
-use api::identity::ClusterId;
 use mvcc::Store;
 use mvcc::base::SharedBase;
 
 use crate::auth::Access;
 use crate::host::config::StartError;
-use crate::identity::Identity;
 use crate::state::alarms::Alarms;
 use crate::state::applied_state::AppliedState;
 use crate::state::followed::Followed;
 use crate::state::level::check_level;
-use crate::state::membership::{Members, Rules};
+use crate::state::membership::Members;
 use crate::state::schedule::Schedule;
 
 pub(crate) struct Replicated {
@@ -54,12 +52,6 @@ impl Replicated {
         self.level =
             check_level(level.max(self.level), known).map_err(|error| error.to_string())?;
         Ok(())
-    }
-
-    /// The rules of membership at the cluster's level.
-    pub(crate) fn rules(&self, identity: &Identity) -> Rules {
-        let cluster = identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
-        Rules::new(cluster, self.level)
     }
 
     /// Whether the revisions that a compaction at `revision` drops are all purged.

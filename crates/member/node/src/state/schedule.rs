@@ -18,7 +18,7 @@ use api::{Error, Result};
 use mvcc::{DenseMap, Store};
 
 use crate::clock::millis;
-use crate::local::Local;
+use crate::retention::{Retained, Retention};
 use crate::state::applied_state::AppliedState;
 use crate::state::replicated::Replicated;
 
@@ -98,9 +98,12 @@ impl Schedule {
 
     /// The time of the next compaction, and its revision. Compactions are batched, except in a full
     /// store, which compacts all that the retention allows.
-    pub(crate) fn compaction(&self, local: &Local, state: &Replicated) -> Option<(u64, i64)> {
-        let retention = local.policies.retention?;
-        let retained = &local.retained;
+    pub(crate) fn compaction(
+        &self,
+        retention: Retention,
+        retained: &Retained,
+        state: &Replicated,
+    ) -> Option<(u64, i64)> {
         let store = &state.store;
         let is_full = state.alarms.has(AlarmType::NoSpace);
         let oldest = store.compact_revision().max(1);
@@ -122,11 +125,16 @@ impl Schedule {
     }
 
     /// The time of the next deadline or compaction; `u64::MAX` if there is none.
-    pub(crate) fn next_at(&self, local: &Local, state: &Replicated) -> u64 {
+    pub(crate) fn next_at(
+        &self,
+        retention: Retention,
+        retained: &Retained,
+        state: &Replicated,
+    ) -> u64 {
         debug_assert!(self.deadlines.len() <= state.store.lease_count());
         debug_assert!(self.overdue(u64::MAX).take(1).all(|id| state.store.lease(id).is_some()));
         let deadline = self.queue.iter().next().map_or(u64::MAX, |((deadline, _), ())| deadline);
-        self.compaction(local, state).map_or(deadline, |(at, _)| at.min(deadline))
+        self.compaction(retention, retained, state).map_or(deadline, |(at, _)| at.min(deadline))
     }
 
     /// Applies the renewal of a lease at the time `at`.

@@ -51,7 +51,7 @@ impl Impostor {
             token: token.into(),
             me,
             last_index: u64::MAX,
-            level: crate::LEVEL,
+            level: crate::state::level::LEVEL,
             key: pair.as_ref().map(KeyPair::public),
             handshake: noise::VERSION,
             knows_quiet: true,

@@ -11,8 +11,8 @@ use api::identity::Boot;
 use api::member_keys::PublicKey;
 use api::noise::{Entropy, Session};
 
-use crate::Node;
 use crate::identity::private_key::Keys;
+use crate::node::Node;
 use crate::peers::noise;
 
 /// The keys of all members that have run.

@@ -1,9 +1,7 @@
-//! The requests that this member has received and not answered, by what they wait for. None of
-//! this is replicated.
+//! Answers callers, and keeps those that wait for neither a log entry nor a read: for the leader,
+//! for another member, or for a condition on this one. None of this is replicated.
 
 pub(crate) mod leader_requests;
-
-use std::collections::VecDeque;
 
 use api::ask::AskMemberResponse;
 use api::frame::PeerBody;
@@ -15,32 +13,13 @@ use crate::clients::caller::{ASKED_SESSION, Caller, Origin, SessionAddress};
 use crate::clock::Time;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
-use crate::proposals::Proposals;
-use crate::reads::paged_read::PagedRead;
-use crate::reads::read_index::Reads;
 use crate::state::replicated::Replicated;
 use crate::waiting::leader_requests::LeaderRequests;
-use crate::writes::passwords::Passwords;
-
-/// The slowest progress of large writes for which requests wait. A write may cross a line three
-/// times, or once for each follower.
-pub const SLOWEST_BYTES_PER_MS: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct Waiting {
-    /// Writes, until they are applied.
-    pub(crate) proposals: Proposals,
-    /// Reads, until this member has applied all that they must see.
-    pub(crate) reads: Reads,
-    /// Large reads in progress.
-    pub(crate) paged_reads: VecDeque<(Caller, PagedRead)>,
     pub(crate) leader_requests: LeaderRequests,
-    /// Requests whose password the host is hashing.
-    pub(crate) passwords: Passwords,
     pub(crate) waits: Vec<Wait>,
-    /// The time by which requests may exceed their deadlines, until `stalls_at`.
-    grace_ms: u64,
-    stalls_at: Time,
 }
 
 /// A caller that waits for a condition on this member. Neither a log entry nor a read of the store
@@ -86,42 +65,11 @@ pub(crate) fn unreachable_member() -> Error {
 
 impl Waiting {
     pub(crate) fn is_empty(&self) -> bool {
-        self.proposals.len() == 0
-            && self.reads.is_empty()
-            && self.leader_requests.is_empty()
-            && self.paged_reads.is_empty()
-            && self.passwords.is_empty()
-            && self.waits.is_empty()
+        self.leader_requests.is_empty() && self.waits.is_empty()
     }
 
     pub(crate) fn wait(&mut self, caller: Caller, until: Until, deadline: Time) {
         self.waits.push(Wait { caller, until, deadline });
-    }
-
-    /// Records that a large message makes progress. It may hold this member's writes, so requests
-    /// get more time. Their bytes limit that time, because a write may also be lost.
-    pub(crate) fn record_progress(&mut self, stalls_at: Time) {
-        let grace_ms = (self.proposals.bytes() / SLOWEST_BYTES_PER_MS) as u64;
-        (self.grace_ms, self.stalls_at) = (self.grace_ms.max(grace_ms), stalls_at);
-    }
-
-    /// Drops the requests whose deadline has passed. Returns their callers.
-    pub(crate) fn expire(&mut self, now: Time) -> Vec<Caller> {
-        if self.stalls_at <= now || self.is_empty() {
-            self.grace_ms = 0;
-        }
-        let now = now.minus(self.grace_ms);
-        [self.proposals.expire(now), self.reads.expire(now), self.leader_requests.expire(now)]
-            .concat()
-    }
-
-    /// Withdraws a write, wherever it waits.
-    pub(crate) fn cancel(&mut self, caller: Caller) {
-        self.proposals.abandon(|other| other == caller, false);
-        self.passwords.abandon(|other| other == caller);
-        // A write whose authorization has failed waits among the reads.
-        self.reads.remove(&|read| read.caller == caller);
-        self.waits.retain(|wait| wait.caller != caller);
     }
 
     /// Answers a client, or a member that has asked this one as its leader.

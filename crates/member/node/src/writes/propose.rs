@@ -38,6 +38,7 @@ pub(crate) struct Proposer<'a> {
     pub(crate) local: &'a mut Local,
     pub(crate) state: &'a Replicated,
     pub(crate) raft: &'a mut RaftNode,
+    pub(crate) proposals: &'a mut Proposals,
     pub(crate) waiting: &'a mut Waiting,
     pub(crate) dedup: &'a mut DedupTable,
     pub(crate) space: &'a mut Space,
@@ -75,27 +76,27 @@ impl Proposer<'_> {
     /// its size. The alternation is kept between calls: otherwise a log that admits one large write
     /// at a time would starve one side.
     fn propose_alternating(&mut self, needs_space: bool) -> Option<usize> {
-        let peers_turn = self.waiting.proposals.peers_turn;
+        let peers_turn = self.proposals.peers_turn;
         let mut propose = |peers: bool| match peers {
             true => self.propose_forwarded(needs_space),
             false => self.propose_own(needs_space),
         };
         let Some(bytes) = propose(peers_turn) else { return propose(!peers_turn) };
-        self.waiting.proposals.peers_turn = !peers_turn;
+        self.proposals.peers_turn = !peers_turn;
         Some(bytes)
     }
 
     /// Proposes the next write of this member's own clients. Returns its size, or `None` if there
     /// is none or it has to wait.
     fn propose_own(&mut self, needs_space: bool) -> Option<usize> {
-        if !needs_space && let Some((sequence, command)) = self.waiting.proposals.next_change() {
+        if !needs_space && let Some((sequence, command)) = self.proposals.next_change() {
             return self.propose_own_member_change(sequence, command);
         }
         let refused = needs_space && self.refuses_puts();
         let term = self.raft.term();
-        let (sequence, command) = self.waiting.proposals.next_sendable(needs_space, Some(term))?;
+        let (sequence, command) = self.proposals.next_sendable(needs_space, Some(term))?;
         if !needs_space && is_outdated(self.raft, command) {
-            self.waiting.proposals.take_caller(sequence);
+            self.proposals.take_caller(sequence);
             return Some(0);
         }
         let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_privileged);
@@ -120,19 +121,19 @@ impl Proposer<'_> {
         if !self.raft.propose(command, needs_space) {
             return None;
         }
-        self.waiting.proposals.sent(sequence, term, self.local.now());
+        self.proposals.sent(sequence, term, self.local.now());
         Some(bytes)
     }
 
     /// Refuses a deletion that has waited for a full disk, before it times out. Returns `None` if
     /// there is none.
     fn refuse_waiting_deletion(&mut self) -> Option<usize> {
-        let Self { local, state, waiting, space, .. } = self;
+        let Self { local, state, proposals, space, .. } = self;
         if !space.disk.is_low() && state.store.room().is_none() {
             return None;
         }
         let deadline = deletions::overdue_deadline(local, space);
-        let mut overdue = waiting.proposals.unsent_until(deadline);
+        let mut overdue = proposals.unsent_until(deadline);
         let (sequence, _) = overdue.find(|(_, command)| is_deletion(command))?;
         drop(overdue);
         self.answer_declined(sequence, deletions::too_early());
@@ -147,7 +148,7 @@ impl Proposer<'_> {
             Ok(false) => return None,
             Ok(true) => {
                 let term = self.raft.propose_change(command).then(|| self.raft.term())?;
-                self.waiting.proposals.sent(sequence, term, self.local.now());
+                self.proposals.sent(sequence, term, self.local.now());
             }
             Err(error) => self.answer_declined(sequence, error),
         }
@@ -224,7 +225,7 @@ impl Proposer<'_> {
         let Self { local, state, .. } = self;
         let size = state.store.bytes() + bytes as u64;
         let quota = local.config.limits.quota_bytes;
-        size > quota && state.members.is_guest_or_learner(state.rules(&local.identity), from)
+        size > quota && state.members.is_guest_or_learner(local.rules(state), from)
     }
 
     /// Handles a write that the leader has declined, for lack of space or by the membership rules.
@@ -238,7 +239,7 @@ impl Proposer<'_> {
     ) {
         let is_ours = (self.raft.leader(), self.raft.term()) == (from.0, term)
             && nonce == self.local.identity.boot().nonce
-            && self.waiting.proposals.is_sent(sequence, term);
+            && self.proposals.is_sent(sequence, term);
         match error {
             _ if !is_ours => {}
             Error::NoSpace => self.answer_no_space(sequence),
@@ -247,7 +248,7 @@ impl Proposer<'_> {
     }
 
     fn answer_declined(&mut self, sequence: u64, error: Error) {
-        if let Some(caller) = self.waiting.proposals.take_caller(sequence) {
+        if let Some(caller) = self.proposals.take_caller(sequence) {
             self.waiting.answer(self.local, self.state, self.raft, caller, Err(error));
         }
     }
@@ -278,7 +279,7 @@ impl Proposer<'_> {
         if self.raft.is_leader() || leader == 0 || !self.local.peers.up().contains(&leader) {
             return;
         }
-        let proposals = &mut self.waiting.proposals;
+        let proposals = &mut self.proposals;
         let mut commands = Vec::new();
         for needs_space in [false, true] {
             while !needs_space || proposals.recent_bytes() < self.local.config.limits.log_bytes {
@@ -294,7 +295,7 @@ impl Proposer<'_> {
 
     pub(crate) fn forward(&mut self, leader: RaftId, term: u64, commands: &[Vec<u8>]) {
         for commands in split_into_frames(commands) {
-            let oldest = self.waiting.proposals.oldest();
+            let oldest = self.proposals.oldest();
             self.local.send_to(leader, &PeerBody::Forward { term, commands, oldest });
         }
     }

@@ -19,21 +19,18 @@ use api::identity::RaftId;
 
 use super::propose::Proposer;
 use crate::clock::Time;
-use crate::local::Local;
 use crate::local::reachable_leader;
 use crate::proposals::dedup::WriteStatus;
-use crate::running::Running;
-use crate::state::replicated::Replicated;
 
 /// The longest time for which a guest repeats a write, unless it
 /// [waits through outages](crate::Node::wait_through_outages).
 pub const REPEAT_MS: u64 = 60_000;
 
-impl Running {
+impl Proposer<'_> {
     /// Extends the deadlines of a guest's writes, and asks whether the oldest one has arrived.
-    pub(crate) fn tick_repeats(&mut self, local: &mut Local, state: &Replicated) {
-        let leader = reachable_leader(local, &self.raft);
-        let proposals = &mut self.waiting.proposals;
+    pub(crate) fn tick_repeats(&mut self) {
+        let Self { local, state, raft, proposals, waiting, .. } = self;
+        let leader = reachable_leader(local, raft);
         proposals.has_reached_leader |= leader.is_some();
         if proposals.has_reached_leader {
             proposals.extend_deadlines(local.request_deadline(), leader.is_some());
@@ -49,15 +46,19 @@ impl Running {
             // No leader can commit these writes, so their callers get a certain outcome.
             (None, Some(reason)) => {
                 for caller in proposals.take_unsent_callers() {
-                    self.answer(local, state, caller, Err(Error::Unavailable(reason.clone())));
+                    waiting.answer(
+                        local,
+                        state,
+                        raft,
+                        caller,
+                        Err(Error::Unavailable(reason.clone())),
+                    );
                 }
             }
             _ => {}
         }
     }
-}
 
-impl Proposer<'_> {
     /// As the leader of `term`, tells a guest if it has to send a write again.
     pub(crate) fn handle_question(
         &mut self,
@@ -80,7 +81,7 @@ impl Proposer<'_> {
     pub(crate) fn handle_loss(&mut self, from: RaftId, term: u64, asked_ms: u64) {
         let asked_at = Time::default() + asked_ms;
         let max_bytes = self.local.config.limits.log_bytes;
-        let copies = self.waiting.proposals.repeat(term, asked_at, self.local.now(), max_bytes);
+        let copies = self.proposals.repeat(term, asked_at, self.local.now(), max_bytes);
         self.forward(from, term, &copies);
     }
 }

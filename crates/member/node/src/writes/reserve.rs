@@ -24,7 +24,7 @@ impl Writer<'_> {
     /// Whether the quota refuses a write, and the reserve takes it. Such a write is applied without
     /// the checks of alarms and of the keys of its leases, so they are made here.
     pub(crate) fn takes_reserve(&self, caller: Caller, request: &Request, auth: &AuthInfo) -> bool {
-        let Self { local, state, space, waiting, .. } = self;
+        let Self { local, state, space, proposals, .. } = self;
         if local.policies.has_operator()
             || local.sessions.find(caller.session) != Some(SessionAddress::host(RESERVE_SESSION))
             || !needs_space(request)
@@ -33,7 +33,7 @@ impl Writer<'_> {
         }
         let Replicated { store, alarms, users, .. } = state;
         let quota = local.config.limits.quota_bytes;
-        let size = store.bytes() + waiting.proposals.bytes() as u64 + write_bytes(request);
+        let size = store.bytes() + proposals.bytes() as u64 + write_bytes(request);
         (size > quota || alarms.has(AlarmType::NoSpace) || space.alarm.is_pending())
             && size.saturating_sub(quota) <= quota.clamp(RESERVE_MIN_BYTES, RESERVE_MAX_BYTES)
             && !space.disk.is_low()

@@ -16,6 +16,7 @@ use crate::clock::Time;
 use crate::consensus::raft_node::RaftNode;
 use crate::host::io::Output;
 use crate::local::Local;
+use crate::proposals::Proposals;
 use crate::space::alarm::Cause;
 use crate::space::deletions;
 use crate::space::monitor::Disk;
@@ -26,6 +27,7 @@ use crate::state::command::Command;
 use crate::state::level::{LEVEL, level_of};
 use crate::state::replicated::Replicated;
 use crate::waiting::{Until, Waiting};
+use crate::writes::passwords::Passwords;
 
 /// The number of leases at which a sleeping member grants no more. It loads all of them each time
 /// that it wakes.
@@ -39,6 +41,8 @@ pub(crate) struct Writer<'a> {
     pub(crate) local: &'a mut Local,
     pub(crate) state: &'a Replicated,
     pub(crate) raft: &'a mut RaftNode,
+    pub(crate) proposals: &'a mut Proposals,
+    pub(crate) passwords: &'a mut Passwords,
     pub(crate) waiting: &'a mut Waiting,
     pub(crate) space: &'a mut Space,
 }
@@ -92,15 +96,15 @@ impl Writer<'_> {
             is_privileged: takes_reserve,
             ..Command::default()
         };
-        self.waiting.proposals.add(me, caller, command, deadline)?;
+        self.proposals.add(me, caller, command, deadline)?;
         if let Some(key) = ordered_key {
-            self.waiting.proposals.order_last_put(key);
+            self.proposals.order_last_put(key);
         }
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(self.state);
         if self.state.members.get(self.raft.id()).is_some_and(|me| rules.is_guest(me)) {
             let waits = self.local.waits_through_outages;
             let until = if waits { Time::NEVER } else { self.local.now() + REPEAT_MS };
-            self.waiting.proposals.repeat_last_until(until);
+            self.proposals.repeat_last_until(until);
         }
         Ok(())
     }
@@ -125,14 +129,14 @@ impl Writer<'_> {
         }
         let waiting = PasswordRequest { caller, request, auth };
         let cost = self.local.config.logins.bcrypt_cost;
-        let hashing = self.waiting.passwords.begin(waiting, &self.local.config.entropy, cost)?;
+        let hashing = self.passwords.begin(waiting, &self.local.config.entropy, cost)?;
         self.local.outbox.push(Output::Hash(hashing));
         Ok(())
     }
 
     /// Proposes a request whose password is now hashed, unless the password of a login is wrong.
     pub(crate) fn handle_hashed(&mut self, hashing: &Hashing) {
-        let Some((waiting, result)) = self.waiting.passwords.end(hashing) else { return };
+        let Some((waiting, result)) = self.passwords.end(hashing) else { return };
         let PasswordRequest { caller, mut request, auth } = waiting;
         if let Request::Authenticate(login) = &mut request {
             login.simple_token = token_prefix(&self.local.config.entropy);
@@ -146,7 +150,7 @@ impl Writer<'_> {
     /// process.
     pub(crate) fn request_own_removal(&mut self) {
         let me = self.raft.id();
-        let rules = self.state.rules(&self.local.identity);
+        let rules = self.local.rules(self.state);
         // A guest that is still catching up has not applied its own addition.
         let joins_as_guest = !self.local.config.membership.is_permanent;
         let is_guest = self.state.members.get(me).map_or(joins_as_guest, |it| rules.is_guest(it));
@@ -178,7 +182,7 @@ impl Writer<'_> {
         let is_refused = !raft.is_leader()
             && needs_space(request)
             && state.store.bytes() + quota::write_bytes(request) > local.config.limits.quota_bytes
-            && state.members.is_guest_or_learner(state.rules(&local.identity), raft.id());
+            && state.members.is_guest_or_learner(local.rules(state), raft.id());
         if is_refused { Err(Error::NoSpace) } else { Ok(()) }
     }
 
@@ -187,7 +191,7 @@ impl Writer<'_> {
         if invitation.key.len() != Invitation::KEY_BYTES {
             invitation.key =
                 self.local.config.entropy.bytes()[..Invitation::KEY_BYTES].to_vec().into();
-            if self.state.rules(&self.local.identity).has_keys {
+            if self.local.rules(self.state).has_keys {
                 invitation.key = Invitation::marked(&invitation.key);
             }
         }
@@ -252,8 +256,8 @@ impl Writer<'_> {
         if let Some(cause) = self.shortage(request) {
             self.space.alarm.request(cause);
         }
-        let Self { local, state, raft, waiting, space } = self;
-        Disk { local, state, raft, proposals: &mut waiting.proposals, space }.advance_alarm();
+        let Self { local, state, raft, proposals, waiting, space, .. } = self;
+        Disk { local, state, raft, proposals, space }.advance_alarm();
         if state.alarms.has(AlarmType::NoSpace) && !space.alarm.is_pending() {
             return Err(Error::NoSpace);
         }
