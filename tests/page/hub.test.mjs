@@ -48,7 +48,7 @@ scene('with no member connected a call fails at once and says what to open', asy
   const hub = await stage.hub();
   const { code, err } = await hub.etcdctl.answer(['get', 'k']);
   assert.notEqual(code, 0);
-  assert.match(err, /no member of cluster .*default.* is connected: open http:\/\/127\.0\.0\.1:\d+\//);
+  assert.match(err, /no member of cluster .*default.*, so nothing was sent: open http:\/\/127\.0\.0\.1:\d+\//);
   assert.ok(err.includes(`${hub.url}/`), `the address of the page in: ${err}`);
   // It was an answer: etcdctl has not tried again until its own limit.
   assert.doesNotMatch(err, /deadline exceeded/);

@@ -37,8 +37,6 @@ import { ERROR_TEXTS } from '../generated/error-texts.js';
  * @property {never} CounterOverflow The sum is not a safe integer. Reset the counter.
  * @property {never} ReactionInterrupted The object was reset during a reaction. `onFailure` may skip the
  *   change.
- * @property {never} Offline A guest does not reach its cluster, and has sent nothing. Read its copy
- *   with `serializable`, and write when it is connected.
  * @property {never} InvitationNeeded A guest needs an invitation, and has got none. Check the function
  *   `join`.
  * @property {never} JoinRefused The cluster refuses the member for another reason, which the message

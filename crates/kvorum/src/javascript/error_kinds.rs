@@ -30,7 +30,6 @@ type Text<'a> = (&'a str, &'a str, Option<u8>);
 /// The errors of JavaScript that may come from a store or from another tab, of any release.
 const SCRIPT_TEXTS: &[Text] = &[
     ("Closed", "this client is closed", None),
-    ("Offline", "kvorum: this member does not reach its cluster", None),
     ("InvitationNeeded", "this member needs an invitation", None),
     ("JoinRefused", "kvorum: this member is refused: ", None),
     ("DirectoryLost", "the directory * was *", Some(15)),
@@ -116,8 +115,11 @@ fn each_text_of_scripts_has_a_kind() {
 /// The kind of a reworded message would no longer be found.
 #[test]
 fn no_message_has_been_reworded() {
-    let of_members = texts_of(ErrorKind::ENTRIES);
-    for (dir, texts) in [("crates/member", &*of_members), ("worker/package", SCRIPT_TEXTS)] {
+    // A guest's host gives its node the text of `Offline`.
+    let (mut of_scripts, of_members): (Vec<_>, _) =
+        texts_of(ErrorKind::ENTRIES).into_iter().partition(|(kind, ..)| *kind == "Offline");
+    of_scripts.extend(SCRIPT_TEXTS);
+    for (dir, texts) in [("crates/member", of_members), ("worker/package", of_scripts)] {
         let sources = sources_in(&path_of(dir));
         for (kind, text, _) in texts {
             for piece in text.split('*') {

@@ -17,6 +17,7 @@ async fn without_a_member_a_call_fails_at_once_with_advice() {
     let error = KvClient::new(channel.clone()).put(put).await.expect_err("no member is connected");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(error.message().contains(&format!("http://{}/", hub.address())), "{error}");
+    assert!(!api::Error::Unavailable(error.message().into()).may_have_been_applied(), "{error}");
 
     let mut other = Request::new(pb::StatusRequest {});
     other.metadata_mut().insert("kvorum-cluster", "blue".parse().expect("a name"));

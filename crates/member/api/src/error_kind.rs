@@ -59,6 +59,18 @@ kinds! {
     /// A disk has no room for this deletion before the next compaction. Delete a smaller range, or
     /// repeat the deletion after a compaction.
     NoSpaceToDelete => "a member's disk has no space to delete";
+    /// A physical compaction was applied, but the history still takes space on disk. Do what the
+    /// message says.
+    HistoryNotFreed => "the history is compacted, but";
+    /// A hub or relay has no member of the cluster, and has sent nothing. Start a member, and
+    /// repeat the request.
+    NoMember => "no member of cluster *, so nothing was sent";
+    /// A hub or relay has lost the member that had the request, and a write may have been applied.
+    /// Read the key before you repeat the write.
+    MemberLost => "member * before it answered";
+    /// A guest does not reach its cluster, and has sent nothing. Read its copy with `serializable`,
+    /// and write when it is connected.
+    Offline => "this member does not reach its cluster";
     /// A store has too many leases for another key with a `ttl`. Use a shorter `ttl`, or more
     /// stores.
     TooManyTtls => "this store * leases, and takes no more keys with a ttl";

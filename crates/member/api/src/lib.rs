@@ -46,6 +46,7 @@ pub mod maintenance;
 pub mod member_keys;
 pub mod noise;
 mod one_of;
+mod outcome;
 pub mod paging;
 mod peer;
 mod prefix;

@@ -8,7 +8,7 @@ use api::session::{
     WatchCall,
 };
 use api::watch::{WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
-use api::{Code, Error, Message, limits};
+use api::{Code, Error, ErrorKind, Message, limits};
 use litemap::LiteMap;
 
 use crate::call::Calls;
@@ -363,12 +363,7 @@ impl Client {
         let retry_now = self.failed_sessions <= 1;
         self.last_error = Some(error.clone());
         self.watches.session_lost();
-        // Report the code `Unavailable`, because a write that was sent may have taken effect.
-        // etcd's other codes would tell the caller that it did not.
-        let error = match error.code() {
-            Code::Unavailable => error,
-            _ => Error::TimeoutConnectionLost,
-        };
+        let error = error_of_calls(error);
         for (call, _) in self.calls.session_lost(now, retry_now) {
             self.fail(call, error.clone());
         }
@@ -453,6 +448,20 @@ impl Client {
     /// The error for a call or stream that cannot be sent now.
     fn connection_error(&self) -> Error {
         self.last_error.clone().unwrap_or_else(|| Error::Unavailable("not connected".into()))
+    }
+}
+
+/// The error for the calls of a session that was lost with this error.
+fn error_of_calls(error: Error) -> Error {
+    // A write that was sent may have taken effect, so its error must not be a refusal. Only a relay
+    // that has no member refuses a session with all of its messages.
+    let is_true_of_writes =
+        error.may_have_been_applied() || ErrorKind::of(error.text()) == Some(ErrorKind::NoMember);
+
+    // etcd's clients repeat a read only after the code `Unavailable`.
+    match is_true_of_writes && error.code() == Code::Unavailable {
+        true => error,
+        false => Error::TimeoutConnectionLost,
     }
 }
 

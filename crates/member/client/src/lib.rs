@@ -36,6 +36,9 @@
 //! | a watch         | resumes after the last revision seen      | waits indefinitely  |
 //! | a raw stream    | ends with an error                        | -                   |
 //!
+//! If a relay has had no member for the session, its writes have certainly not been applied. The
+//! error of a call says so: see [`api::Error::may_have_been_applied`].
+//!
 //! # Watches
 //!
 //! ```text

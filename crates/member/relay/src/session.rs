@@ -19,6 +19,10 @@
 //!
 //! The first check is not enough, because members hear of a new leader one after the other.
 //!
+//! A session that finds no member is *refused*: the relay forwards none of its messages, even if a
+//! member connects before the console has ended it. So the console knows that no write in that
+//! session was applied. After any other loss of a session, its writes may have been.
+//!
 //! A member gets large requests in pieces once it has sent a piece of session 0, which no console
 //! has. It answers each with an empty piece, so relay and console see the progress on a slow line.
 
@@ -47,8 +51,17 @@ const REQUEST: u8 = 0x0a;
 const CANCEL: u8 = 0x2a;
 const RESPONSE: u8 = 0x0a;
 
-/// Maps a console's session numbers to the member's connection and session number.
-pub(crate) type ConsoleSessions = BTreeMap<u64, (u64, u64)>;
+/// The routes of a console's sessions, by its numbers for them.
+pub(crate) type ConsoleSessions = BTreeMap<u64, Route>;
+
+/// Where the messages of a console's session go.
+#[derive(Clone, Copy)]
+pub(crate) enum Route {
+    /// To a member's connection, under the member's number for the session.
+    Member(u64, u64),
+    /// Nowhere, because the first message has found no member.
+    Refused,
+}
 
 #[derive(Default)]
 pub(crate) struct MemberSessions {
@@ -109,7 +122,9 @@ impl Room {
         self.leave_if_cut_off(console, session, out);
         let Some(routes) = self.consoles.get_mut(&console) else { return };
         let route = match routes.get(&session) {
-            Some(route) => *route,
+            Some(&Route::Member(conn, member_session)) => (conn, member_session),
+            Some(Route::Refused) if is_end => return self.end_session(console, session),
+            Some(Route::Refused) => return,
             None if is_end => return,
             None if routes.len() >= limits::CONSOLE_SESSIONS => {
                 return out.session_lost(console, session, Error::TooManyRequests);
@@ -151,7 +166,7 @@ impl Room {
     /// Ends an idle session at a member that is cut off, so that it opens again at another one.
     fn leave_if_cut_off(&mut self, console: u64, session: u64, out: &mut Outputs) {
         let route = self.consoles.get(&console).and_then(|routes| routes.get(&session));
-        let Some(&(conn, member_session)) = route else { return };
+        let Some(&Route::Member(conn, member_session)) = route else { return };
         let open = self.members.get(&conn).and_then(|it| it.sessions.routes.get(&member_session));
         if open.is_some_and(|open| open.state == State::Calls(0)) && self.is_cut_off(conn) {
             out.send(conn, &Frame::Client { session: member_session, body: END });
@@ -178,7 +193,10 @@ impl Room {
     }
 
     fn open_session(&mut self, console: u64, session: u64) -> Result<(u64, u64), Error> {
-        let conn = self.choose_member().ok_or_else(|| self.no_member_error())?;
+        let Some(conn) = self.choose_member() else {
+            self.set_route(console, session, Route::Refused);
+            return Err(self.no_member_error());
+        };
         if self.is_full(conn) {
             return Err(Error::TooManyRequests);
         }
@@ -187,11 +205,15 @@ impl Room {
         sessions.last_session += 1;
         let open = Session { console, number: session, state: State::Calls(0) };
         sessions.routes.insert(sessions.last_session, open);
-        let route = (conn, sessions.last_session);
+        let member_session = sessions.last_session;
+        self.set_route(console, session, Route::Member(conn, member_session));
+        Ok((conn, member_session))
+    }
+
+    fn set_route(&mut self, console: u64, session: u64, route: Route) {
         if let Some(routes) = self.consoles.get_mut(&console) {
             routes.insert(session, route);
         }
-        Ok(route)
     }
 
     fn is_full(&self, member: u64) -> bool {
@@ -203,21 +225,21 @@ impl Room {
         let page = &self.page;
         if self.members.values().any(|member| member.identity.formed.is_some()) {
             return Error::Unavailable(format!(
-                "no member of cluster {name:?} whose key is known here is connected. If the \
-                 connected ones have replaced all others, restart the hub"
+                "no member of cluster {name:?} whose key is known here is connected, so nothing \
+                 was sent. If the connected ones have replaced all others, restart the hub"
             ));
         }
         let query =
             if name == DEFAULT_CLUSTER { String::new() } else { format!("?cluster={name}") };
         Error::Unavailable(format!(
-            "no member of cluster {name:?} is connected: open {page}{query} in the browser that \
-             holds it"
+            "no member of cluster {name:?} is connected, so nothing was sent: open {page}{query} \
+             in the browser that holds it"
         ))
     }
 
     fn end_session(&mut self, console: u64, session: u64) {
         let route = self.consoles.get_mut(&console).and_then(|routes| routes.remove(&session));
-        let Some((conn, member_session)) = route else { return };
+        let Some(Route::Member(conn, member_session)) = route else { return };
         if let Some(member) = self.members.get_mut(&conn) {
             member.sessions.routes.remove(&member_session);
         }
@@ -281,8 +303,10 @@ impl Room {
     /// Removes a console, and ends its sessions at the members.
     pub(crate) fn remove_console(&mut self, console: u64, out: &mut Outputs) {
         let Some(routes) = self.consoles.remove(&console) else { return };
-        for (conn, member_session) in routes.into_values() {
-            if let Some(member) = self.members.get_mut(&conn) {
+        for route in routes.into_values() {
+            if let Route::Member(conn, member_session) = route
+                && let Some(member) = self.members.get_mut(&conn)
+            {
                 member.sessions.routes.remove(&member_session);
                 out.send(conn, &Frame::Client { session: member_session, body: END });
             }

@@ -10,7 +10,7 @@ use api::maintenance::AlarmAction;
 use api::session::{Call, ClientMessage, Credentials, Request, Response, WatchCall};
 use api::sidecar::{MemberState, SessionAnswer, SessionMessage};
 use api::watch::{WatchCreateRequest, WatchRequest};
-use api::{Bytes, Code, Error, Message as _, Result};
+use api::{Bytes, Code, Error, ErrorKind, Message as _, Result};
 use futures_util::future::join;
 use mvcc::check;
 use tokio::sync::Semaphore;
@@ -309,8 +309,14 @@ impl Router {
             let prefix = String::from_utf8_lossy(&self.source.settings.prefix);
             return Err(Error::Invalid(format!("{text} {prefix:?}")));
         }
-        self.authorize_read(token, &watch.key, &watch.range_end).await?;
-        Ok(Route::Local)
+        match self.authorize_read(token, &watch.key, &watch.range_end).await {
+            // This error ends the client's session, where it would mean that none of its writes
+            // has reached a member.
+            Err(error) if ErrorKind::of(error.text()) == Some(ErrorKind::NoMember) => {
+                Err(self.source.no_answer())
+            }
+            allowed => allowed.map(|()| Route::Local),
+        }
     }
 
     /// Waits until this member has imported the data, then fails unless the followed cluster allows

@@ -4,6 +4,7 @@
 extern crate portable_test;
 
 mod limits;
+mod outcomes;
 mod resume;
 mod runner;
 mod scripts;
