@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::rc::Rc;
 
-use api::{Code, Result};
+use api::Result;
 use kvorum_web::parts::{follow, move_focus_after_render};
 use kvorum_web::shared::rules::progress::Progress;
 use leptos::prelude::*;
@@ -90,7 +90,7 @@ impl Actions {
                      remove those first. A member that has just connected counts after five \
                      seconds."
                 )),
-                Err(error) if error.code() == Code::Unavailable => {
+                Err(error) if error.may_have_been_applied() => {
                     Progress::Unknown(explain(&error) + " It may still take effect.")
                 }
                 Err(error) => Progress::Failed(explain(&error)),

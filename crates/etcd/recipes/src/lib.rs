@@ -46,8 +46,12 @@ pub trait Events {
 
 /// Calls a member, and converts its response to the expected type.
 async fn call_typed<A: TryFrom<Response>>(member: &impl Member, request: Request) -> Result<A> {
-    let answer = member.call(request).await.map_err(to_service_error)?;
-    A::try_from(answer).map_err(|_| mismatch())
+    typed(member.call(request).await)
+}
+
+/// The answer to an inner call as the type that its request has, or the service's error.
+fn typed<A: TryFrom<Response>>(answer: Result<Response>) -> Result<A> {
+    A::try_from(answer.map_err(to_service_error)?).map_err(|_| mismatch())
 }
 
 /// Converts the error of an inner call. etcd's Lock and Election services pass on an error's text

@@ -18,10 +18,10 @@ use api::kv::{
 };
 use api::lease::{LeaseGrantRequest, LeaseGrantResponse};
 use api::watch::{WatchCreateRequest, WatchResponse};
-use api::{Bytes, Code, Result, prefix_end};
+use api::{Bytes, Result, prefix_end};
 
 use crate::waiters::Outcome;
-use crate::{Events, Member, call_typed, to_service_error, unknown};
+use crate::{Events, Member, call_typed, to_service_error, typed, unknown};
 
 /// The TTL of the lease if the caller has none, in seconds. This lease is not renewed.
 const LEASE_SECONDS: i64 = 60;
@@ -90,10 +90,11 @@ impl<'a, M: Member> Queue<'a, M> {
         let condition = Some(TargetUnion::Version(1));
         let mut withdrawal = Withdrawal { member, key: key.clone(), condition };
         let put = PutRequest { key: key.clone(), value, lease, prev_kv: true, ..<_>::default() };
-        let put: Result<PutResponse> = call_typed(member, put.into()).await;
-        let PutResponse { header, prev_kv } = put.inspect_err(|error| {
-            withdrawal.condition.take_if(|_| error.code() != Code::Unavailable);
-        })?;
+        let answer = member.call(put.into()).await;
+        if answer.as_ref().is_err_and(|error| !error.may_have_been_applied()) {
+            withdrawal.condition = None;
+        }
+        let PutResponse { header, prev_kv } = typed(answer)?;
         withdrawal.condition = Some(TargetUnion::ModRevision(header.revision));
         let created = prev_kv.map_or(header.revision, |kv| kv.create_revision);
         let queued = QueuedKey { key, lease, created };

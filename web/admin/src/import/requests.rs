@@ -169,9 +169,9 @@ async fn send<T, F: Future<Output = api::Result<T>>>(
     while !session.is_canceled() {
         attempts += 1;
         let answer = request().await;
-        let is_lost = answer.as_ref().is_err_and(|error| error.code() == Code::Unavailable);
-        *is_in_doubt |= is_lost;
-        if !is_lost || attempts == ATTEMPTS {
+        *is_in_doubt |= answer.as_ref().is_err_and(Error::may_have_been_applied);
+        let is_outage = answer.as_ref().is_err_and(|error| error.code() == Code::Unavailable);
+        if !is_outage || attempts == ATTEMPTS {
             return answer.map_err(Stop::Failed);
         }
         session.pause().await;

@@ -10,7 +10,7 @@ use api::kv::KeyValue;
 use api::lease::LeaseGrantRequest;
 use api::session::Response;
 use api::watch::WatchCreateRequest;
-use api::{Bytes, Code, Error, Message as _};
+use api::{Bytes, Error, Message as _};
 use client::WatchId;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
@@ -315,11 +315,11 @@ fn parameter(name: &str) -> String {
 }
 
 fn send_error_text(error: &Error) -> String {
-    match (error, error.code()) {
-        (Error::LeaseNotFound, _) => {
+    match error {
+        Error::LeaseNotFound => {
             "Nothing was sent: a changed key has a lease that the cluster does not have.".into()
         }
-        (_, Code::Unavailable | Code::DeadlineExceeded) => format!(
+        _ if error.may_have_been_applied() => format!(
             "It is unknown whether the changes have arrived ({error}). Sending them again is \
              safe: they are never applied twice."
         ),

@@ -1,7 +1,7 @@
 //! The last request of the visitor or a guest, in the few words that the drawing has room for.
 
+use api::Error;
 use api::session::{Request, Response};
-use api::{Code, Error};
 
 use crate::cluster::rules::name;
 use crate::cluster::rules::scene::Scene;
@@ -73,8 +73,7 @@ pub fn outcome(result: &Result<Response, Error>) -> Result<String, &'static str>
     match result {
         Ok(Response::Txn(txn)) if !txn.succeeded => Err("condition false"),
         Ok(response) => Ok(format!("OK, revision {}", response.header().revision)),
-        // A write may still take effect after such an error.
-        Err(error) if error.code() == Code::Unavailable => Err("not confirmed"),
+        Err(error) if error.may_have_been_applied() => Err("not confirmed"),
         Err(_) => Err("failed"),
     }
 }
@@ -134,6 +133,8 @@ mod tests {
     #[test]
     fn a_timeout_is_no_failure() {
         assert_eq!(outcome(&Err(Error::Timeout)), Err("not confirmed"));
+        assert_eq!(outcome(&Err(Error::Canceled)), Err("not confirmed"));
         assert_eq!(outcome(&Err(Error::RequestTooLarge)), Err("failed"));
+        assert_eq!(outcome(&Err(Error::NoLeader)), Err("failed"));
     }
 }

@@ -2,7 +2,7 @@
 
 use api::kv::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, SortOrder, SortTarget};
 use api::session::{Request, Response};
-use api::{Bytes, Code, Error};
+use api::{Bytes, Error};
 use leptos::prelude::*;
 
 use crate::browser::time;
@@ -221,7 +221,7 @@ async fn wait_for_turn(page: Page, queue: StoredValue<Vec<u64>>, number: u64) {
 fn describe(page: Page, result: Result<Response, Error>, is_write: bool, known: i64) -> String {
     let response = match result {
         Ok(response) => response,
-        Err(error) if is_write && error.code() == Code::Unavailable => {
+        Err(error) if is_write && error.may_have_been_applied() => {
             return format!("Not confirmed: {}. It may still take effect.", error.text());
         }
         Err(error) => return format!("Failed: {}.", error.text()),

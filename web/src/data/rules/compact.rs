@@ -1,12 +1,16 @@
 //! Describes the result of a compaction.
 
-use api::{Code, Error};
+use api::{Error, ErrorKind};
 
 use crate::shared::rules::progress::Progress;
 
 /// Whether the outcome of a compaction is unknown. Repeating the request resolves that.
 pub fn is_unknown(result: Result<(), &Error>) -> bool {
-    result.is_err_and(|error| error.code() == Code::Unavailable)
+    // `HistoryNotFreed` says that it was applied, and a repetition would hide its advice.
+    result.is_err_and(|error| {
+        error.may_have_been_applied()
+            && ErrorKind::of(error.text()) != Some(ErrorKind::HistoryNotFreed)
+    })
 }
 
 /// The outcome of the last attempt.

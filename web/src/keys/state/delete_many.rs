@@ -10,7 +10,7 @@ use crate::keys::state::bulk_undo::{BulkUndo, Undoable};
 use crate::keys::state::editor::{Editor, POLL_MS, Pane, range};
 use crate::keys::state::list::Keys;
 use crate::keys::state::write::txn;
-use crate::page::rules::outcome::{self, Outcome};
+use crate::page::rules::outcome::Outcome;
 use crate::reactive::effect;
 use crate::shared::rules::{command, text};
 use crate::shared::view::focus;
@@ -103,7 +103,7 @@ impl DeleteMany {
                 connection.command.set(command::delete(&prefix, true));
                 (answered.done(&description, &verb), answered.revision)
             }
-            Err(error) if outcome::is_unknown(&error) => {
+            Err(error) if error.may_have_been_applied() => {
                 let delete = report.show_unknown(connection, &description, previewed, &error);
                 let at = match self.resolve(&prefix, previewed).await {
                     Some(Deletion::At(revision)) => revision,

@@ -10,7 +10,7 @@ use crate::keys::rules::unconfirmed::Unconfirmed;
 use crate::keys::rules::undo;
 use crate::keys::state::editor::{Editor, quoted};
 use crate::keys::state::write::{read_after_outage, txn};
-use crate::page::rules::outcome::{self, Outcome};
+use crate::page::rules::outcome::Outcome;
 use crate::shared::rules::command;
 
 /// The keys that were deleted on this page. Copies share the same state.
@@ -62,7 +62,7 @@ impl Deleted {
                     Ok(_) => Outcome::Failed(format!(
                         "{description}: not done, because the key has changed."
                     )),
-                    Err(error) if outcome::is_unknown(&error) => {
+                    Err(error) if error.may_have_been_applied() => {
                         let delete =
                             report.show_unknown(connection, &description, known_revision, &error);
                         self.resolve(&delete, seen).await

@@ -12,7 +12,7 @@ use crate::keys::rules::basis::{self, Basis, Expiry};
 use crate::keys::rules::draft::{self, Draft, DraftError, Field};
 use crate::keys::rules::unconfirmed::Unconfirmed;
 use crate::keys::state::editor::{Editor, POLL_MS, quoted, read};
-use crate::page::rules::outcome::{self, Answered, Outcome};
+use crate::page::rules::outcome::{Answered, Outcome};
 use crate::page::state::connection::{Connection, unexpected_response};
 use crate::shared::rules::command;
 use crate::shared::view::focus;
@@ -201,7 +201,7 @@ impl Put {
                 }
                 self.refused(latest, answered.revision)
             }
-            Err(error) if outcome::is_unknown(&error) => {
+            Err(error) if error.may_have_been_applied() => {
                 let put = self.editor.report.show_unknown(
                     self.cluster,
                     description,

@@ -96,10 +96,10 @@ impl Outcome {
     pub fn of_write(description: &str, error: &Error) -> Self {
         let why = of_failed_write(description, error);
         let afterwards = match error {
-            Error::Unavailable(_) => Self::Unknown(format!(
+            Error::Unavailable(_) if error.may_have_been_applied() => Self::Unknown(format!(
                 "{description}: no answer arrived while the cluster was unavailable{IN_DOUBT}"
             )),
-            _ if is_unknown(error) => return Self::Unknown(why),
+            _ if error.may_have_been_applied() => return Self::Unknown(why),
             _ if error.code() != Code::Unavailable => return Self::Failed(why),
             _ => Self::Failed(format!("{description}: failed while the cluster was unavailable.")),
         };
@@ -146,23 +146,8 @@ impl PendingRequest {
 
 /// Describes why a write has failed, and whether it may have happened nevertheless.
 pub fn of_failed_write(description: &str, error: &Error) -> String {
-    let outcome = if is_unknown(error) { IN_DOUBT } else { "" };
+    let outcome = if error.may_have_been_applied() { IN_DOUBT } else { "" };
     format!("{description}: {}{outcome}", error.text())
-}
-
-/// Whether it is unknown if a write with this error has happened. `Unavailable` is also the error
-/// of a write whose member has disconnected before it could answer.
-pub fn is_unknown(error: &Error) -> bool {
-    matches!(
-        error,
-        Error::Timeout
-            | Error::TimeoutLeaderFail
-            | Error::TimeoutConnectionLost
-            | Error::Stopped
-            | Error::Canceled
-            | Error::Unavailable(_)
-            | Error::Damaged(_)
-    )
 }
 
 /// Describes what pending requests are waiting for.
@@ -252,6 +237,8 @@ mod tests {
         };
         let failed = "Put k: failed while the cluster was unavailable.";
         assert_eq!(afterwards(Error::NoLeader), Outcome::Failed(failed.into()));
+        let nobody = "no member of cluster \"a\" is connected, so nothing was sent";
+        assert_eq!(afterwards(Error::Unavailable(nobody.into())), Outcome::Failed(failed.into()));
         let lost = Error::Unavailable("member 1 disconnected before it answered".into());
         for error in [lost, Error::Stopped, Error::Canceled] {
             assert!(Outcome::of_write("Put k", &error).is_unknown(), "{error}");

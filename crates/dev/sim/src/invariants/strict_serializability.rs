@@ -40,7 +40,6 @@ use api::Message;
 use api::session::{Request, Response};
 
 use super::{Check, ensure};
-use crate::hosts::OFFLINE;
 use crate::model::strip_headers;
 use crate::truth::{Committed, CommittedLog, is_unique};
 
@@ -182,7 +181,7 @@ impl History {
         truth: &CommittedLog,
     ) -> Check {
         let Invocation { client, request, .. } = call;
-        if !is_unique(request) || !is_definite(&error) {
+        if !is_unique(request) || error.may_have_been_applied() {
             return Ok(());
         }
         let done = truth.entry_of(request).and_then(|entry| entry.command.as_ref());
@@ -192,21 +191,6 @@ impl History {
         self.refused.insert(request.encode_to_vec(), error);
         Ok(())
     }
-}
-
-/// Whether the error guarantees that the write has not happened and never will.
-fn is_definite(error: &Error) -> bool {
-    matches!(error, Error::Unavailable(text) if text == OFFLINE)
-        || !matches!(
-            error,
-            Error::Timeout
-                | Error::TimeoutLeaderFail
-                | Error::TimeoutConnectionLost
-                | Error::Stopped
-                | Error::Canceled
-                | Error::Unavailable(_)
-                | Error::Damaged(_)
-        )
 }
 
 fn check_write(
