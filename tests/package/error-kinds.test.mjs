@@ -53,6 +53,25 @@ test("a wrapped text keeps its kind, and a user's text gives none", () => {
   assert.equal(new kvorum.EtcdError(14, `the key ${text}`).kind, 'Unavailable');
 });
 
+test('a write is not applied if its error says so, whatever the code', async () => {
+  const outcomes = [
+    [14, 'no member of cluster "a" is connected, so nothing was sent: open', 'NoMember', true],
+    [14, 'member "1" disconnected before it answered; a write may', 'MemberLost', false],
+    // A hub of 0.6.0 may have passed the write on.
+    [14, 'no member of cluster "a" is connected: open', 'Unavailable', false],
+    [14, 'etcdserver: no leader', 'NoLeader', true],
+    [14, 'etcdserver: request timed out', 'Timeout', false],
+    [8, 'kvorum: the history is compacted, but the disk has no space', 'HistoryNotFreed', false],
+    [8, 'etcdserver: too many requests', 'TooManyRequests', true],
+  ];
+  for (const [code, message, kind, notApplied] of outcomes) {
+    const fetch = async () => Response.json({ code, message }, { status: 503 });
+    const etcd = kvorum.connect('http://127.0.0.1:1', { fetch });
+    await assert.rejects(etcd.put('key', ''), { kind, notApplied });
+    await etcd.close();
+  }
+});
+
 test('no write is acknowledged once the directory is deleted, even if it is made again', async () => {
   for (const [open, isMadeAgain] of [
     [kvorum.openStore, false],

@@ -1,36 +1,25 @@
 // Determines from an error whether its write certainly had no effect, or may have been applied.
 
+import { REFUSAL_CODES, REFUSAL_KINDS, UNCERTAIN_KINDS } from '../generated/outcomes.js';
 import { REMOVALS, isKind } from './error-kinds.js';
 import { Code, EtcdError } from './error.js';
 
 /**
- * The error codes which mean that a request had no effect. The exception is a request that was
- * applied, and whose answer was then refused, for example for its size.
+ * Rust has the answer for the errors of members, relays and etcd. This adds those that only scripts
+ * raise.
  *
- * @type {number[]}
+ * @param {any} error
  */
-const REFUSALS = [
-  Code.InvalidArgument,
-  Code.NotFound,
-  Code.PermissionDenied,
-  Code.ResourceExhausted,
-  Code.FailedPrecondition,
-  Code.OutOfRange,
-  Code.Unimplemented,
-  Code.Unauthenticated,
-];
-
-/** @param {any} error */
 export const hadNoEffect = (error) =>
   error instanceof EtcdError &&
   (Object(error).notApplied ??
     (Object(error).unsent ||
-      isKind(error, 'Offline', 'NotWritten', 'Overloaded') ||
+      isKind(error, 'NotWritten', 'Overloaded') ||
       // A guest that has ended refuses new calls with `Aborted`. Calls that were already in flight
       // fail with another code.
       (error.code === Code.Aborted && isKind(error, ...REMOVALS, 'ClusterReplaced')) ||
-      (REFUSALS.includes(error.code) &&
-        !isKind(error, 'AppliedWithoutAnswer', 'MessageTooLarge'))));
+      REFUSAL_KINDS.includes(error.kind) ||
+      (REFUSAL_CODES.includes(error.code) && !UNCERTAIN_KINDS.includes(error.kind))));
 
 /**
  * Whether a write was refused for a temporary reason, so that a retry may succeed.

@@ -1,14 +1,15 @@
-//! The kinds of errors, as Rust and JavaScript define them, in three files: the table of their
-//! texts, their type in the npm package, and their page in the manual.
+//! The kinds of errors, as Rust and JavaScript define them, in four files: the table of their
+//! texts, their outcomes, their type in the npm package, and their page in the manual.
 
 use std::fs;
 use std::path::Path;
 
-use api::{Error, ErrorKind, KindEntry};
+use api::{Code, Error, ErrorKind, KindEntry};
 
 use super::{assert_current, path_of, read};
 
 const TABLE: &str = "worker/package/generated/error-texts.js";
+const OUTCOMES: &str = "worker/package/generated/outcomes.js";
 const TYPES: &str = "worker/package/index.d.ts";
 const PAGE: &str = "docs/errors.md";
 
@@ -80,6 +81,28 @@ fn the_table_of_texts_is_current() {
 }
 
 #[test]
+fn the_outcomes_are_current() {
+    let is_refusal = |number: &u32| !code_leaves_doubt(Code::of(*number));
+    let codes: Vec<_> = (1..=Code::Unauthenticated as u32).filter(is_refusal).collect();
+    let (refusals, uncertain) = (kinds_against_code(false), kinds_against_code(true));
+    let script = format!(
+        "// Whether a write may have been applied, as `Error::may_have_been_applied` of Rust says.
+// `cargo xtask fix` writes this file: do not edit it.
+
+/** The codes which mean that a request had no effect. */
+export const REFUSAL_CODES = {codes:?};
+
+/** The kinds which mean that, whatever their code. */
+export const REFUSAL_KINDS = {refusals:?};
+
+/** The kinds after which a write may have been applied, whatever their code. */
+export const UNCERTAIN_KINDS = {uncertain:?};
+"
+    );
+    assert_current(OUTCOMES, &script);
+}
+
+#[test]
 fn the_type_is_current() {
     let kinds = kinds_by_origin().into_iter().flat_map(|(_, kinds)| kinds);
     let names: Vec<_> = kinds.map(|(name, _)| format!("| '{name}'")).collect();
@@ -127,6 +150,23 @@ fn no_message_has_been_reworded() {
             }
         }
     }
+}
+
+/// The kinds for which `may_have_been_applied` has this answer, although their code may suggest the
+/// other one.
+fn kinds_against_code(answer: bool) -> Vec<&'static str> {
+    // A kind of members has no fixed code, so it is tried with one that has the other answer.
+    let opposite = if answer { Code::InvalidArgument } else { Code::Unavailable };
+    let differs = |entry: &&KindEntry| {
+        let error = Error::of(opposite, entry.texts[0].into());
+        error.may_have_been_applied() == answer && code_leaves_doubt(error.code()) != answer
+    };
+    ErrorKind::ENTRIES.iter().chain(Error::ENTRIES).filter(differs).map(|it| it.name).collect()
+}
+
+/// Whether a write may have been applied if its error has this code, and no kind.
+fn code_leaves_doubt(code: Code) -> bool {
+    Error::of(code, String::new()).may_have_been_applied()
 }
 
 fn kinds_by_origin() -> [(&'static str, Vec<Kind>); 3] {

@@ -33,8 +33,11 @@ const PACKAGE_TYPES: [(&str, &str); 4] = [
 ];
 
 /// The scripts that tests of the crate `kvorum` write. Prettier leaves them alone.
-const FROM_RUST: [&str; 2] =
-    ["worker/package/generated/constants.js", "worker/package/generated/error-texts.js"];
+const FROM_RUST: [&str; 3] = [
+    "worker/package/generated/constants.js",
+    "worker/package/generated/error-texts.js",
+    "worker/package/generated/outcomes.js",
+];
 
 const SCRIPTS: [&str; 3] = [".js", ".mjs", ".cjs"];
 
