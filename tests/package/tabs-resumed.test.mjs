@@ -133,10 +133,10 @@ scene(
       const { GuestDirectory } = await load('host/guest-directory.js');
       const { mark, removeIn: remove } = await load('browser/directory.js');
       const { directoryOf, namesIn } = await load('browser/files.js');
-      const { untilLeft } = await load('browser/locks.js');
+      const { guardAgainstPageCache } = await load('browser/locks.js');
       for (const name of ['joined-a', 'a']) await mark('data', name);
       const names = async (dir) => (leave(), comeBack(), namesIn(await directoryOf(dir)));
-      await failure(new GuestDirectory({ names, mark, remove, untilLeft }, 'data').deleteCopy());
+      await failure(new GuestDirectory({ names, mark, remove, guardAgainstPageCache }, 'data').deleteCopy());
       return names('data');`);
     assert.ok(names.includes('a'));
   },

@@ -10,7 +10,14 @@ import { sleep } from '../client/pauses.js';
 import { REAL_TIME, nextTurn } from '../client/time.js';
 import { partsOf } from '../host/paths.js';
 import { directoryOf, namesIn } from './files.js';
-import { TICK_MS, TIMEOUT_MS, checkLocks, unlessLeft, untilLeft, whileLocked } from './locks.js';
+import {
+  TICK_MS,
+  TIMEOUT_MS,
+  checkLocks,
+  failOnPageCache,
+  guardAgainstPageCache,
+  whileLocked,
+} from './locks.js';
 import { TAKEN } from './opfs.js';
 import { onPageCache } from './page-cache.js';
 import { wasmModule } from './parts.js';
@@ -161,7 +168,7 @@ export async function share(
  * @param {string} dir
  */
 export const download = async (backup, dir) =>
-  backup instanceof Blob ? backup : unlessLeft(dir, () => new Response(backup).blob());
+  backup instanceof Blob ? backup : failOnPageCache(dir, () => new Response(backup).blob());
 
 /**
  * Runs browser/restore.js.
@@ -176,7 +183,7 @@ export async function restore(order, blob, script) {
       thread.post(message);
     });
   // In the back-forward cache, the Worker would keep its files open.
-  const { code, reason } = await unlessLeft(order.dir, run).finally(() => thread.end());
+  const { code, reason } = await failOnPageCache(order.dir, run).finally(() => thread.end());
   if (reason !== undefined) throw code ? new EtcdError(code, reason) : new Error(reason);
   return undefined;
 }
@@ -185,7 +192,7 @@ export async function restore(order, blob, script) {
 export const deleteDirectory = /* @__PURE__ */ taking('deleteDirectory', 1, async (dir) => {
   if (typeof dir !== 'string' || partsOf(dir).length === 0)
     throw new TypeError("deleteDirectory needs the path of a directory, such as 'data'");
-  await untilLeft(dir, async () => {
+  await guardAgainstPageCache(dir, async () => {
     await checkStorage();
     await whileSettingUp(dir, () => deleteAlone(dir));
   });
@@ -362,7 +369,7 @@ export async function whileSettingUp(dir, work) {
 
 /** @param {string} dir @param {string} name */
 export const removeIn = (dir, name) =>
-  untilLeft(dir, async () => remove(dir, await directoryOf(dir, false), name));
+  guardAgainstPageCache(dir, async () => remove(dir, await directoryOf(dir, false), name));
 
 /** @param {string} dir @param {string} name of an empty file to create */
 export async function mark(dir, name) {

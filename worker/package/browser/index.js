@@ -4,7 +4,7 @@ import { opener } from '../host/open.js';
 import { storeOpener, storeRestorer } from '../host/open-store.js';
 import { deleteDirectory, download, isMarker, mark, persistStorage, removeIn, restore, share, whileSettingUp } from './directory.js';
 import { directoryOf, namesIn, openFiles } from './files.js';
-import { untilLeft } from './locks.js';
+import { guardAgainstPageCache } from './locks.js';
 import { sidecarModule, wasmModule } from './parts.js';
 import { replacing } from './replacing.js';
 import { Thread } from './threads.js';
@@ -25,7 +25,7 @@ const platform = {
 
   whileSettingUp,
 
-  untilLeft,
+  guardAgainstPageCache,
 
   thread: (script) => new Thread(script),
 

@@ -33,7 +33,7 @@ export function checkLocks() {
  * @param {string} dir
  * @param {(left: AbortSignal) => Promise<T>} work
  */
-export async function untilLeft(dir, work) {
+export async function guardAgainstPageCache(dir, work) {
   const [left, over] = [new AbortController(), new AbortController()];
   // Work that begins in `pagehide` gets only `pageshow`. So does work that begins when the page is
   // visible again, which may go on.
@@ -64,8 +64,8 @@ export async function untilLeft(dir, work) {
  * @param {() => Promise<T>} step
  * @returns {Promise<T>}
  */
-export const unlessLeft = (dir, step) =>
-  untilLeft(
+export const failOnPageCache = (dir, step) =>
+  guardAgainstPageCache(
     dir,
     (left) =>
       new Promise((resolve, reject) => {
@@ -77,7 +77,7 @@ export const unlessLeft = (dir, step) =>
 
 /** @template T @param {string} dir @param {string} lock @param {() => Promise<T>} work */
 export const whileLocked = (dir, lock, work) =>
-  untilLeft(dir, async (left) => {
+  guardAgainstPageCache(dir, async (left) => {
     const signal = anySignal([AbortSignal.timeout(TIMEOUT_MS), left]);
     const release = await acquire(navigator.locks, lock, { signal });
     if (!release) throw left.reason ?? frozenError(dir, true);

@@ -17,7 +17,7 @@ import { memberName, partsOfName } from '../client/member-names.js';
  * @property {(dir: string) => Promise<string[]>} names
  * @property {(dir: string, name: string) => Promise<unknown>} mark
  * @property {(dir: string, name: string) => Promise<unknown>} remove
- * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [untilLeft] keeps `work` from
+ * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [guardAgainstPageCache] keeps `work` from
  *   changing files after a stay in the back-forward cache
  *
  * @typedef {{ relay: string[], cluster: string, invitation?: string, user?: string }} Address
@@ -184,7 +184,7 @@ export class GuestDirectory {
 
   /** Deletes the member's data, and keeps the record of its invitations. */
   deleteCopy() {
-    return this.#untilLeft(async () => {
+    return this.#guardAgainstPageCache(async () => {
       // A full disk must not prevent the deletion.
       await this.#files.mark(this.#dir, DELETING).catch(() => {});
       await this.#remove(COPY);
@@ -197,7 +197,7 @@ export class GuestDirectory {
 
   /** Gives up the member's data like `deleteCopy`, but leaves its folder as it is. */
   setCopyAside() {
-    return this.#untilLeft(async () => {
+    return this.#guardAgainstPageCache(async () => {
       await this.#remove(COPY);
       const { folder } = recordedIn(await this.#files.names(this.#dir));
       if (!folder) return;
@@ -216,7 +216,7 @@ export class GuestDirectory {
 
   /** Deletes the member's data, which frees the directory for a member with any invitation. */
   wipe() {
-    return this.#untilLeft(async () => {
+    return this.#guardAgainstPageCache(async () => {
       await this.deleteCopy();
       await this.#remove(USED);
     });
@@ -224,7 +224,7 @@ export class GuestDirectory {
 
   /** Deletes all that the guest has made. */
   clear() {
-    return this.#untilLeft(async () => {
+    return this.#guardAgainstPageCache(async () => {
       await this.wipe();
       for (const mark of await this.#find(/~kept$/)) {
         await this.#files.remove(this.#dir, mark.slice(0, -KEPT.length));
@@ -235,8 +235,8 @@ export class GuestDirectory {
   }
 
   /** @param {() => Promise<void>} work */
-  #untilLeft(work) {
-    return this.#files.untilLeft?.(this.#dir, work) ?? work();
+  #guardAgainstPageCache(work) {
+    return this.#files.guardAgainstPageCache?.(this.#dir, work) ?? work();
   }
 
   /** @param {RegExp} pattern */

@@ -37,7 +37,7 @@ import { snapshot } from './snapshot.js';
  * @property {(dir: string, name: string) => Promise<unknown>} remove
  * @property {(dir: string, work: () => Promise<void>) => Promise<void>} [whileSettingUp] runs
  *   `work` while no other tab can open the directory
- * @property {Platform['whileSettingUp']} [untilLeft] keeps `work` from changing files after a stay
+ * @property {Platform['whileSettingUp']} [guardAgainstPageCache] keeps `work` from changing files after a stay
  *   in the back-forward cache
  * @property {Steps} replacing
  * @property {(backup: any, dir: string) => Promise<Blob>} [download]
@@ -134,9 +134,9 @@ export const storeRestorer = (platform) =>
       limitsOf(history);
       const retention = { history, compactWhenFull };
       const member = { ...STORE, cluster: NAME, member: MEMBER, members: [MEMBER] };
-      const { untilLeft = (_, work) => work() } = platform;
+      const { guardAgainstPageCache = (_, work) => work() } = platform;
       const restore = () => restoreDirectory({ ...platform, retention }, member, options);
-      await untilLeft(dir, restore).catch((error) => {
+      await guardAgainstPageCache(dir, restore).catch((error) => {
         // Cancel the stream: the store that produces a backup cannot compact its history until the
         // backup has been read or canceled.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});

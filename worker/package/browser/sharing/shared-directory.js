@@ -84,7 +84,7 @@ export class SharedDirectory {
    */
   #lockRequest;
   /** Aborts when the page enters the back-forward cache, and is replaced when it returns. */
-  #visit = new AbortController();
+  #untilCached = new AbortController();
   /**
    * The last term that is known to have this client's directory.
    *
@@ -247,7 +247,7 @@ export class SharedDirectory {
 
   get #ownerWithoutKnock() {
     // A page that returns is visible before its `pageshow`.
-    const isReturning = this.#visit.signal.aborted && this.#browser.isVisible();
+    const isReturning = this.#untilCached.signal.aborted && this.#browser.isVisible();
     const isLeaving = this.#browser.isLeaving() && !isReturning;
     return this.state === 'following' && isLeaving ? this.#lastOwner : undefined;
   }
@@ -272,8 +272,8 @@ export class SharedDirectory {
 
   async #seekLock() {
     if (this.#lockRequest || this.#endError || this.#ticks < this.#pausedUntil) return;
-    const visit = this.#visit.signal;
-    if (this.#browser.isFrozen() || visit.aborted) return;
+    const untilCached = this.#untilCached.signal;
+    if (this.#browser.isFrozen() || untilCached.aborted) return;
     const { signal } = (this.#lockRequest = new AbortController());
     const options = this.#browser.isVisible() ? { signal } : { ifAvailable: true };
     /** @type {(() => Promise<unknown>) | undefined} */
@@ -285,31 +285,31 @@ export class SharedDirectory {
       await released;
       this.#channel.post({ from: this.#id, to: ALL, notice: 'released' });
     };
-    visit.addEventListener('abort', unlock);
+    untilCached.addEventListener('abort', unlock);
     try {
       release = await acquire(this.#browser.locks, nameOf(this.#directory.path), options);
-      if (release && !this.#endError) await this.#own(visit);
+      if (release && !this.#endError) await this.#own(untilCached);
     } catch (error) {
-      if (!visit.aborted) await this.#failStart(/** @type {Error} */ (error));
+      if (!untilCached.aborted) await this.#failStart(/** @type {Error} */ (error));
     }
-    visit.removeEventListener('abort', unlock);
+    untilCached.removeEventListener('abort', unlock);
     await unlock();
     this.#lockRequest = undefined;
     this.#follow();
   }
 
   /**
-   * Runs one term. The caller holds the lock, until `visit` aborts.
+   * Runs one term. The caller holds the lock, until `untilCached` aborts.
    *
-   * @param {AbortSignal} visit
+   * @param {AbortSignal} untilCached
    */
-  async #own(visit) {
+  async #own(untilCached) {
     this.state = 'starting';
     this.#hasOwnerAnswered = false;
     this.#lastOwner = undefined;
     // A start would create a deleted directory again.
-    if (!(await this.#storage.now()) || visit.aborted) return;
-    const members = await this.#directory.start(visit);
+    if (!(await this.#storage.now()) || untilCached.aborted) return;
+    const members = await this.#directory.start(untilCached);
     const term = new Term(this.#browser.newId(), members, {
       dir: this.#directory.path,
       locks: this.#browser.locks,
@@ -319,12 +319,12 @@ export class SharedDirectory {
     });
     const stopped = new Promise((resolve) => (this.#stopOwning = () => resolve(undefined)));
     members.onended = (reason) => {
-      if (!this.#endError && !visit.aborted)
+      if (!this.#endError && !untilCached.aborted)
         this.#browser.warn(`kvorum: the members of ${this.#directory.path} start again: ${reason}`);
       term.refuseRequests();
       this.#stopOwning();
     };
-    if (!(await this.#storage.now()) || this.#endError || visit.aborted) return term.stop();
+    if (!(await this.#storage.now()) || this.#endError || untilCached.aborted) return term.stop();
 
     this.state = 'owning';
     this.#term = term;
@@ -399,7 +399,7 @@ export class SharedDirectory {
   }
 
   #enterCache() {
-    this.#visit.abort();
+    this.#untilCached.abort();
     this.#lockRequest?.abort();
     this.#term?.refuseRequests();
     this.#directory.releaseFiles();
@@ -407,7 +407,7 @@ export class SharedDirectory {
   }
 
   #returnFromCache() {
-    if (this.#visit.signal.aborted) this.#visit = new AbortController();
+    if (this.#untilCached.signal.aborted) this.#untilCached = new AbortController();
     this.#holdOwnLock();
     // The answers and events of other tabs may have been dropped meanwhile.
     this.#lastOwner = undefined;
