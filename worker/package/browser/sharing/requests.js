@@ -80,9 +80,9 @@ export class Requests {
       this.#queued.delete(id);
       try {
         request.owner = owner;
-        owner.send({ id, ...request.body });
+        send(owner, id, request.body);
       } catch (error) {
-        // A channel refuses a request that it cannot clone.
+        // The request is neither cloneable nor JSON.
         this.cancel(id);
         request.listener.lost(/** @type {Error} */ (error));
       }
@@ -140,5 +140,16 @@ export class Requests {
     this.fail((request) => isChosen(request) && request.isAnswered && routine(moved()));
     for (const request of this.#all.values()) if (isChosen(request)) request.owner = undefined;
     this.#queued = new Map([...this.#all].filter(([, { owner }]) => !owner));
+  }
+}
+
+/** @param {Owner} owner @param {number} id @param {Body} body */
+function send(owner, id, body) {
+  try {
+    owner.send({ id, ...body });
+  } catch (/** @type {any} */ error) {
+    if (error.name !== 'DataCloneError') throw error;
+    // A channel cannot clone a proxy, such as Vue's. The members get this request as JSON anyway.
+    owner.send({ id, ...body, request: JSON.parse(JSON.stringify(body.request)) });
   }
 }

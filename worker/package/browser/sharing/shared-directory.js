@@ -185,9 +185,7 @@ export class SharedDirectory {
   }
 
   /** @type {Transport['call']} */
-  call(path, given, signal, token, write) {
-    // A channel cannot copy a proxy, such as Vue's. The members get this request as JSON anyway.
-    const request = given?.constructor === Object ? JSON.parse(JSON.stringify(given)) : given;
+  call(path, request, signal, token, write) {
     let abort = () => {};
     const answer = new Promise((hear, lost) => {
       const { end } = this.#request(
