@@ -5,6 +5,11 @@
 //   swap       kvorum/CLUSTER/* ──► …/old/*, then new/* ──► kvorum/CLUSTER/MEMBER/store-00000001
 //   commit     the new cluster has formed: the old one is removed
 //   rollBack   it has failed, or the user has cancelled: the old one is put back
+//
+// WebKit releases the locks of a page in the back-forward cache, and resumes its work when it returns.
+// Another page may have taken the files over by then. So each step has a signal `cached`, which that
+// cache aborts, and makes all its changes through `change`.
+// https://github.com/WebKit/WebKit/pull/47797
 
 /// <reference lib="dom" />
 /// <reference lib="dom.asynciterable" />
@@ -36,10 +41,24 @@ const startWorker = () => new Worker(new URL('restorer.js', import.meta.url), { 
  */
 
 /**
+ * @typedef {object} Restore
+ * @property {string} cluster
+ * @property {string[]} members
+ * @property {Backup} [backup]
+ * @property {() => void} unlock
+ * @property {AbortSignal} cached
+ */
+
+/**
  * The restore of this page, from `prepare` until `commit` or `rollBack`.
- * @type {{ cluster: string, members: string[], backup?: Backup, unlock: () => void } | undefined}
+ * @type {Restore | undefined}
  */
 let current;
+
+/** Aborts, and is replaced, when the page enters or leaves the back-forward cache. */
+let untilCached = new AbortController();
+for (const type of /** @type {const} */ (['pagehide', 'pageshow']))
+  addEventListener(type, noticePageCache, { capture: true });
 
 /**
  * Prepares the members' stores from a backup, or else from a moment in an archive folder that the
@@ -51,14 +70,16 @@ let current;
 export async function prepare({ cluster, members, source, show }) {
   const from = source instanceof File ? { file: source } : { folder: await pick({}), at: source };
   if (!from.file && !from.folder) return undefined;
+  const cached = untilCached.signal;
   const unlock = await exclusively(cluster, () => own(cluster));
   if (!unlock) throw new Error('another restore of this cluster is under way in this browser');
-  const restore = /** @type {NonNullable<typeof current>} */ ({ cluster, members, unlock });
+  const restore = /** @type {Restore} */ ({ cluster, members, unlock, cached });
   current = restore;
   try {
-    await exclusively(cluster, () => settle(cluster));
+    await exclusively(cluster, () => settle(cluster, cached));
     const staging = await directory([RESTORES_DIR, cluster, 'new'], CREATE);
-    const { summary, backup } = await inWorker({ ...from, members: members.length, staging }, show);
+    const job = { ...from, members: members.length, staging };
+    const { summary, backup } = await inWorker(job, show, cached);
     restore.backup = backup;
     return summary;
   } catch (error) {
@@ -69,23 +90,21 @@ export async function prepare({ cluster, members, source, show }) {
 
 /** Puts the new stores in place of the old files. The old members must have ended. */
 export async function swap() {
-  const { cluster, members, backup } = current ?? {};
-  if (!cluster || !members || !backup) throw new Error('choose the backup again');
+  if (!current?.backup) throw new Error('choose the backup again');
+  const { cluster, members, backup, cached } = current;
   await exclusively(cluster, async () => {
     if (!(await directory([]))) return;
     const work = await directory([RESTORES_DIR, cluster]);
-    // WebKit releases the lock of a page in the back-forward cache, so another page may have tidied up.
-    // https://github.com/WebKit/WebKit/pull/47797
     if (!work) throw new Error('the prepared files are gone: choose the backup again');
     const home = /** @type {FileSystemDirectoryHandle} */ (
       await directory([MEMBERS_DIR, cluster], CREATE)
     );
-    await moveAll(home, await work.getDirectoryHandle('old', CREATE));
-    await work.getFileHandle(SWAPPED, CREATE);
+    await moveAll(home, await create(work, 'old', cached), cached);
+    await mark(work, SWAPPED, cached);
     const staging = await work.getDirectoryHandle('new');
     for (const [number, member] of (backup.parts ? [] : members).entries()) {
       const store = await staging.getFileHandle(`${number}`);
-      await move(store, await home.getDirectoryHandle(member, CREATE), RESTORED_FILE);
+      await move(store, await create(home, member, cached), RESTORED_FILE, cached);
     }
   });
   return backup;
@@ -106,27 +125,40 @@ export function rollBack() {
  * being moved, so that no member starts on half of them.
  * @param {string} cluster
  */
-export function recover(cluster) {
-  return exclusively(cluster, async () => {
-    const unlock = await own(cluster);
-    if (unlock) await settle(cluster).finally(unlock);
-  });
+export async function recover(cluster) {
+  const cached = untilCached.signal;
+  try {
+    await exclusively(cluster, async () => {
+      const unlock = await own(cluster);
+      if (unlock) await settle(cluster, cached).finally(unlock);
+    });
+  } catch (error) {
+    if (!cached.aborted) throw error;
+    await recover(cluster);
+  }
 }
 
 /** @param {boolean} isCommitted */
-function end(isCommitted) {
-  if (!current) return undefined;
-  const { cluster, unlock } = current;
+async function end(isCommitted) {
+  if (!current) return;
+  const { cluster, unlock, cached } = current;
   current = undefined;
-  return exclusively(cluster, () => settle(cluster, isCommitted).finally(unlock));
+  try {
+    await exclusively(cluster, () => settle(cluster, cached, isCommitted).finally(unlock));
+  } finally {
+    // To other pages this restore has looked like that of a closed tab, so it ends like one.
+    if (cached.aborted) await recover(cluster);
+  }
+  cached.throwIfAborted();
 }
 
 /**
  * Leaves the new cluster if it is committed, or else the old one. Each step may be repeated.
  * @param {string} cluster
+ * @param {AbortSignal} cached
  * @param {boolean} [isCommitted] by default, whether a new member has seen its cluster form
  */
-async function settle(cluster, isCommitted) {
+async function settle(cluster, cached, isCommitted) {
   const work = await directory([RESTORES_DIR, cluster]);
   if (!work) return;
   const marks = await namesIn(work);
@@ -135,18 +167,18 @@ async function settle(cluster, isCommitted) {
   );
   const isSwapped = marks.includes(SWAPPED);
   if (marks.includes(COMMITTED) || (isCommitted ?? (isSwapped && (await hasFormed(home))))) {
-    await work.getFileHandle(COMMITTED, CREATE);
+    await mark(work, COMMITTED, cached);
   } else {
     if (isSwapped) {
-      for (const member of await namesIn(home)) await remove(home, member);
-      await remove(work, SWAPPED);
+      for (const member of await namesIn(home)) await remove(home, member, cached);
+      await remove(work, SWAPPED, cached);
     }
-    if (marks.includes('old')) await moveAll(await work.getDirectoryHandle('old'), home);
+    if (marks.includes('old')) await moveAll(await work.getDirectoryHandle('old'), home, cached);
   }
   // Remove the old files before the marks, which say that they are not wanted.
-  await remove(work, 'old');
+  await remove(work, 'old', cached);
   const restores = /** @type {FileSystemDirectoryHandle} */ (await directory([RESTORES_DIR]));
-  await remove(restores, cluster);
+  await remove(restores, cluster, cached);
   // This fails while another cluster is being restored.
   await (await directory([]))?.removeEntry(RESTORES_DIR).catch(() => {});
 }
@@ -163,12 +195,16 @@ async function hasFormed(home) {
 /**
  * @param {object} job
  * @param {(line: string) => void} show
+ * @param {AbortSignal} cached
  * @returns {Promise<{ summary: string, backup: Backup }>}
  */
-function inWorker(job, show) {
+function inWorker(job, show, cached) {
+  cached.throwIfAborted();
   const worker = startWorker();
   /** @type {Promise<{ summary: string, backup: Backup }>} */
   const done = new Promise((resolve, reject) => {
+    // The Worker would go on writing where another page may prepare its own stores.
+    cached.onabort = () => reject(cached.reason);
     worker.onerror = ({ message }) =>
       reject(new Error(message ?? 'the script for restores did not load'));
     worker.onmessage = ({ data }) => {
@@ -247,38 +283,63 @@ async function namesIn(parent) {
  * Moves the directories of all members, file by file: Chromium cannot move a directory.
  * @param {FileSystemDirectoryHandle} from
  * @param {FileSystemDirectoryHandle} to
+ * @param {AbortSignal} cached
  */
-async function moveAll(from, to) {
+async function moveAll(from, to, cached) {
   for (const member of await namesIn(from)) {
     const [source, target] = [
       await from.getDirectoryHandle(member),
-      await to.getDirectoryHandle(member, CREATE),
+      await create(to, member, cached),
     ];
     for (const name of await namesIn(source))
-      await move(await source.getFileHandle(name), target, name);
-    await remove(from, member);
+      await move(await source.getFileHandle(name), target, name, cached);
+    await remove(from, member, cached);
   }
 }
 
-/** @param {FileSystemFileHandle} file @param {FileSystemDirectoryHandle} to @param {string} name */
-const move = (file, to, name) => patiently(() => /** @type {any} */ (file).move(to, name));
+/** @param {FileSystemDirectoryHandle} parent @param {string} name @param {AbortSignal} cached */
+const create = (parent, name, cached) =>
+  change(cached, () => parent.getDirectoryHandle(name, CREATE));
 
-/** @param {FileSystemDirectoryHandle} parent @param {string} name */
-const remove = (parent, name) =>
-  patiently(async () => {
-    await free([parent, name]);
-    await parent.removeEntry(name, { recursive: true }).catch(ignoreMissing);
-  });
+/** @param {FileSystemDirectoryHandle} parent @param {string} name @param {AbortSignal} cached */
+const mark = (parent, name, cached) => change(cached, () => parent.getFileHandle(name, CREATE));
+
+/**
+ * @param {FileSystemFileHandle} file
+ * @param {FileSystemDirectoryHandle} to
+ * @param {string} name
+ * @param {AbortSignal} cached
+ */
+const move = (file, to, name, cached) =>
+  change(cached, () => /** @type {any} */ (file).move(to, name));
+
+/** @param {FileSystemDirectoryHandle} parent @param {string} name @param {AbortSignal} cached */
+async function remove(parent, name, cached) {
+  await change(cached, () => free([parent, name, cached]));
+  await change(cached, () => parent.removeEntry(name, { recursive: true }).catch(ignoreMissing));
+}
 
 /**
  * Frees the quota of a file or directory that is about to be removed.
- * @param {[FileSystemDirectoryHandle, string]} entry its parent and its name
+ * @param {[FileSystemDirectoryHandle, string, AbortSignal?]} entry its parent, its name, and the
+ *   signal of the removal
  */
-export const free = ([parent, name]) => freeQuota(parent, name, startWorker);
+export const free = ([parent, name, cached]) =>
+  freeQuota(parent, name, () => {
+    cached?.throwIfAborted();
+    return startWorker();
+  });
 
-/** @param {() => Promise<unknown>} attempt */
-async function patiently(attempt) {
+/**
+ * Makes one change of the files, unless the page has been in the back-forward cache since its step
+ * began. Tries again while a file may still be open.
+ * @template T
+ * @param {AbortSignal} cached
+ * @param {() => Promise<T>} attempt
+ */
+async function change(cached, attempt) {
   for (let left = ATTEMPTS; ; left -= 1) {
+    cached.throwIfAborted();
     try {
       return await attempt();
     } catch (error) {
@@ -288,4 +349,12 @@ async function patiently(attempt) {
       });
     }
   }
+}
+
+/** @param {PageTransitionEvent} event */
+function noticePageCache({ persisted }) {
+  if (!persisted) return;
+  const why = 'the page was left during the restore: check which data the cluster has';
+  untilCached.abort(new Error(why));
+  untilCached = new AbortController();
 }

@@ -13,6 +13,7 @@ pub(crate) mod js;
 pub(crate) mod locks;
 pub(crate) mod objects;
 pub(crate) mod offline;
+pub(crate) mod page_cache;
 pub(crate) mod port;
 pub(crate) mod reader;
 pub(crate) mod script;

@@ -12,7 +12,7 @@ use js_sys::{Array, AsyncIterator, Function, Promise};
 use leptos::prelude::window;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::{FileSystemDirectoryHandle, FileSystemRemoveOptions};
+use web_sys::{AbortSignal, FileSystemDirectoryHandle, FileSystemRemoveOptions};
 
 use super::constants::{MEMBERS_DIR, RESTORES_DIR};
 use super::{js, locks, script, visit};
@@ -51,18 +51,28 @@ fn marker_cluster(entry: &str) -> Option<ClusterId> {
     u64::from_str_radix(entry.strip_prefix(MARKER_PREFIX)?, 16).ok().map(ClusterId)
 }
 
-/// Removes all directories under a cluster's name. Fails while a Worker still has one open.
-pub(crate) async fn remove(cluster: &str) -> Result<(), String> {
+/// Removes all directories under a cluster's name. Fails while a Worker still has one open, and
+/// once `cached`, a [signal](super::page_cache::signal) of the back-forward cache, has aborted.
+pub(crate) async fn remove(cluster: &str, cached: &AbortSignal) -> Result<(), String> {
     let remove = async || -> Result<(), JsValue> {
         let Some(top) = child(&root().await?, MEMBERS_DIR).await? else { return Ok(()) };
-        remove_entry(&top, cluster).await
+        remove_entry(&top, cluster, cached).await
     };
     remove().await.map_err(|e| js::error_text(&e))
 }
 
-async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<(), JsValue> {
+async fn remove_entry(
+    parent: &FileSystemDirectoryHandle,
+    name: &str,
+    cached: &AbortSignal,
+) -> Result<(), JsValue> {
     // The script frees the quota of the files. It may not load offline, and they must go anyway.
-    let _ = script::call(script::RESTORE, "free", Array::of2(parent, &name.into()).into()).await;
+    let entry = Array::of3(parent, &name.into(), cached);
+    let _ = script::call(script::RESTORE, "free", entry.into()).await;
+
+    if cached.aborted() {
+        return Err("the page was left meanwhile".into());
+    }
     let options = FileSystemRemoveOptions::new();
     options.set_recursive(true);
     match JsFuture::from(parent.remove_entry_with_options(name, &options)).await {
@@ -71,12 +81,16 @@ async fn remove_entry(parent: &FileSystemDirectoryHandle, name: &str) -> Result<
     }
 }
 
-/// Removes a member's directory. Fails while a Worker still has it open.
-pub(crate) async fn remove_member(cluster: &str, member: &str) -> Result<(), String> {
+/// Removes a member's directory. Fails like [`remove`].
+pub(crate) async fn remove_member(
+    cluster: &str,
+    member: &str,
+    cached: &AbortSignal,
+) -> Result<(), String> {
     let remove = async || -> Result<(), JsValue> {
         let Some(top) = child(&root().await?, MEMBERS_DIR).await? else { return Ok(()) };
         let Some(members) = child(&top, cluster).await? else { return Ok(()) };
-        remove_entry(&members, member).await
+        remove_entry(&members, member, cached).await
     };
     remove().await.map_err(|e| js::error_text(&e))
 }

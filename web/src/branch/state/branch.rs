@@ -18,7 +18,7 @@ use wasm_bindgen_futures::spawn_local;
 use crate::branch::rules::branch::Record;
 use crate::branch::rules::changes::{self, Change, Changes};
 use crate::branch::state::copy::{DEFAULT_TTL, KeyCopy};
-use crate::browser::{storage, time, visit};
+use crate::browser::{page_cache, storage, time, visit};
 use crate::keys::rules::link;
 use crate::keys::rules::scope::Scope;
 use crate::page::rules::address::Address;
@@ -280,7 +280,7 @@ impl Branch {
             self.page.release_member(MEMBER);
             self.changes.set(Changes::default());
             if self.is_saved.get_untracked() {
-                self.page.remove_directories().await?;
+                self.page.remove_directories(&page_cache::signal()).await?;
                 self.is_saved.set(false);
                 self.save_record();
             }

@@ -9,7 +9,7 @@ use api::session::{Request, Response};
 
 use leptos::prelude::*;
 
-use crate::browser::{storage, visit};
+use crate::browser::{page_cache, storage, visit};
 use crate::page::Page;
 use crate::page::rules::plan;
 use crate::page::state::connection::Connection;
@@ -145,11 +145,12 @@ impl Membership {
 
     /// Invites an empty member of this name, and starts it.
     async fn join_here(self, name: String, is_learner: bool) -> Result<(), String> {
+        let cached = page_cache::signal();
         let seconds = OWN_INVITATION_SECONDS;
         let options = InvitationOptions { uses: 1, seconds, votes: false, is_learner };
         let (_, key) = self.invitation(options).await?;
         self.page.release_member(&name);
-        storage::remove_member(&self.page.address().cluster, &name).await?;
+        storage::remove_member(&self.page.address().cluster, &name, &cached).await?;
         self.page.hosting.invitation_keys.update_value(|keys| drop(keys.insert(name.clone(), key)));
         self.page.acquire_member(name, false).await;
         Ok(())

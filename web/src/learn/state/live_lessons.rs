@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use wasm_bindgen::prelude::*;
 use web_sys::MessagePort;
 
-use crate::browser::{js, script, storage, time, visit};
+use crate::browser::{js, page_cache, script, storage, time, visit};
 use crate::cluster::rules::card::{Location, State};
 use crate::cluster::rules::live;
 use crate::cluster::rules::scene::{FaultKind, Scene};
@@ -223,6 +223,7 @@ impl Executor {
 
     /// Removes a member from the cluster, ends it, and deletes its data.
     async fn remove(self, membership: Membership, name: &str) -> Result<(), String> {
+        let cached = page_cache::signal();
         let (page, mut attempts) = (self.page, 1);
         while let Err(why) = membership.remove_member(name).await {
             if attempts == REMOVALS_MAX {
@@ -232,7 +233,7 @@ impl Executor {
             time::sleep(REMOVAL_DELAY_MS).await;
         }
         page.release_member(name);
-        storage::remove_member(&page.address().cluster, name).await?;
+        storage::remove_member(&page.address().cluster, name, &cached).await?;
         wait_until("the removal", || !page.members.is_voter(name)).await
     }
 

@@ -5,7 +5,7 @@ use api::ErrorKind;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
-use crate::browser::{storage, time, visit};
+use crate::browser::{page_cache, storage, time, visit};
 use crate::keys::rules::link;
 use crate::page::rules::address::with_parameter;
 use crate::page::rules::guest::{self, GuestState, Inputs};
@@ -65,12 +65,13 @@ impl Page {
             return;
         }
         self.hosting.invitation_keys.update_value(|keys| drop(keys.remove(&member)));
+        let cached = page_cache::signal();
         spawn_local(async move {
             for _ in 0..REMOVE_ATTEMPTS {
                 time::sleep(REMOVE_RETRY_INTERVAL_MS).await;
                 // A new member may have taken the name.
                 let is_halted = matches!(self.hosting.phase(&member), Some(Phase::Halted(_)));
-                if !is_halted || storage::remove_member(&cluster, &member).await.is_ok() {
+                if !is_halted || storage::remove_member(&cluster, &member, &cached).await.is_ok() {
                     break;
                 }
             }

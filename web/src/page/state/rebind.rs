@@ -19,9 +19,10 @@ use js_sys::{Function, Promise};
 use leptos::prelude::*;
 use wasm_bindgen::JsValue;
 use wasm_bindgen_futures::JsFuture;
+use web_sys::AbortSignal;
 
 use crate::browser::channel::TabMessage;
-use crate::browser::{js, storage, time};
+use crate::browser::{js, page_cache, storage, time};
 use crate::page::rules::rebind::Rebind;
 use crate::page::state::restore;
 use crate::page::{Link, Page};
@@ -37,6 +38,7 @@ pub(crate) const REMOVE_RETRY_INTERVAL_MS: u32 = 100;
 impl Page {
     /// Gives the name to another cluster. The error is for the user.
     pub(crate) async fn rebind(self, to: Rebind) -> Result<(), String> {
+        let cached = page_cache::signal();
         if let Some(why) = self.rebind_obstacle().await {
             return Err(why);
         }
@@ -55,7 +57,7 @@ impl Page {
                     true => self.archive_folder.change("forget").await,
                     false => Ok(()),
                 };
-                self.remove_directories().await.and(forgotten)
+                self.remove_directories(&cached).await.and(forgotten)
             }
         };
         self.unbind();
@@ -96,15 +98,15 @@ impl Page {
         }
     }
 
-    pub(crate) async fn remove_directories(self) -> Result<(), String> {
+    pub(crate) async fn remove_directories(self, cached: &AbortSignal) -> Result<(), String> {
         if self.hosting.is_storage_denied.get_untracked() {
             return Ok(());
         }
         let cluster = self.address().cluster;
         let mut last = Ok(());
         for _ in 0..REMOVE_ATTEMPTS {
-            last = storage::remove(&cluster).await;
-            if last.is_ok() {
+            last = storage::remove(&cluster, cached).await;
+            if last.is_ok() || cached.aborted() {
                 break;
             }
             time::sleep(REMOVE_RETRY_INTERVAL_MS).await;

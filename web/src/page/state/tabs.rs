@@ -7,7 +7,7 @@ use wasm_bindgen_futures::spawn_local;
 use web_sys::PageTransitionEvent;
 
 use crate::browser::channel::{Channel, TabMessage};
-use crate::browser::visit;
+use crate::browser::{page_cache, visit};
 use crate::cluster::rules::quorum;
 use crate::page::Page;
 use crate::page::rules::lifecycle::Lifecycle;
@@ -53,6 +53,7 @@ impl Page {
             quorum::others_depend(&members.cards(), &members.non_voters())
         });
         let left = window_event_listener_untyped("pagehide", move |_| {
+            page_cache::interrupt();
             before.set_value(self.release_all_members());
             self.disconnect();
             self.channel.set_value(None);
@@ -67,6 +68,9 @@ impl Page {
             use wasm_bindgen::JsCast;
             let is_restored =
                 event.dyn_ref::<PageTransitionEvent>().is_some_and(PageTransitionEvent::persisted);
+            if is_restored {
+                page_cache::interrupt();
+            }
             if is_restored && has_user() {
                 // This fails only if the page is being closed.
                 let _ = window().location().reload();
