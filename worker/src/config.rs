@@ -83,6 +83,10 @@ extern "C" {
     #[wasm_bindgen(method, getter)]
     fn seed(this: &Options) -> Option<f64>;
 
+    /// The election timeout, which all members of a cluster share; optional. Only tests set it.
+    #[wasm_bindgen(method, getter, js_name = electionMs)]
+    fn election_ms(this: &Options) -> Option<f64>;
+
     /// The quota: the size of all versions of all keys in bytes, above which writes are refused;
     /// optional.
     #[wasm_bindgen(method, getter, js_name = quotaBytes)]
@@ -167,7 +171,7 @@ impl Options {
             build: self.build().unwrap_or_default(),
             urls: <_>::default(),
             logins: Logins::new(u128::from(random()?) << 64 | u128::from(random()?)),
-            timing: Timing::default(),
+            timing: self.timing(),
             limits: self.limits(),
         })
     }
@@ -190,6 +194,12 @@ impl Options {
             has_low_memory: self.low_memory() == Some(true),
             has_small_files: self.small_files() == Some(true),
         }
+    }
+
+    fn timing(&self) -> Timing {
+        let usual = Timing::default();
+        let election_ms = self.election_ms().map_or(usual.election_ms, |ms| ms as u64);
+        Timing { election_ms, ..usual }
     }
 
     fn limits(&self) -> StorageLimits {
