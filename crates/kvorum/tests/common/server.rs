@@ -21,7 +21,7 @@ use tonic::Code;
 use tonic::transport::Channel;
 
 pub(crate) use super::ports::free_port;
-use super::wait::{check_deadline, in_time, until_ok_every, wait_until};
+use super::wait::{check_deadline, in_time, until_ok, until_ok_every, wait_until};
 use super::{LONG_ELECTION_MS, WAIT, check_no_panic, wait_for_exit};
 
 /// How often a member is asked for its leader. Tests time what follows an election.
@@ -301,6 +301,15 @@ impl Server {
     pub(crate) async fn wait_until_listening(&self) {
         wait_until(async || TcpStream::connect(self.address()).await.is_ok(), || self.printed())
             .await;
+    }
+
+    /// Waits until the member refuses reads with an error that has this text.
+    pub(crate) async fn wait_until_refusing(&self, text: &str) {
+        until_ok(async || match self.kv().range(get("ready")).await {
+            Err(error) if error.message().contains(text) => Ok(()),
+            other => Err(format!("no refusal with {text:?}: {other:?}: {}", self.printed())),
+        })
+        .await;
     }
 
     /// Waits until the process has printed this text. Use it only if the text is what is tested.

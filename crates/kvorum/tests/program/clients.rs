@@ -67,7 +67,6 @@ async fn any_authority_is_accepted() {
 async fn a_write_that_was_given_up_without_a_leader_is_not_applied() {
     let servers = start_three_with_short_timeouts().await;
     let (first, others) = servers.split_first().expect("three servers");
-    first.wait_until_printed("established TCP streaming connection with remote peer").await;
     others.iter().for_each(|server| server.signal("STOP"));
     eventually("no leader", async || first.status().await.is_some_and(|status| status.leader == 0))
         .await;

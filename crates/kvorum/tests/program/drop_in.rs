@@ -7,12 +7,14 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use etcd_grpc::etcdserverpb::kv_client::KvClient;
+use tokio::net::TcpStream;
 use tonic::transport::Channel;
 
+use crate::common::ctl::ctl_at;
 use crate::common::etcd::find_binary;
 use crate::common::server::{free_port, put, start_one};
-use crate::common::wait::until_ok_blocking;
-use crate::common::wait_for_exit;
+use crate::common::wait::{until_ok, until_ok_blocking};
+use crate::common::{LONG_ELECTION_MS, wait_for_exit};
 
 /// A command that runs `kvorum` through a symbolic link named `etcd`.
 pub(crate) fn etcd(dir: &Path) -> Command {
@@ -25,9 +27,23 @@ pub(crate) fn etcd(dir: &Path) -> Command {
     command
 }
 
-/// Waits until the log contains `line`, and returns the log.
-pub(crate) fn wait_for_log(dir: &Path, line: &str) -> String {
-    until_ok_blocking(|| match std::fs::read_to_string(dir.join("log")).expect("read the file") {
+/// The log of a process that writes it to the file `log` of `dir`.
+pub(crate) fn read_log(dir: &Path) -> String {
+    std::fs::read_to_string(dir.join("log")).expect("read the file")
+}
+
+/// Waits until a put at `url` succeeds, with these flags of `ctl`. A timeout shows the log.
+pub(crate) fn wait_for_put(dir: &Path, url: &str, flags: &[&str]) {
+    let args = [flags, &["put", "a", "b"]].concat();
+    until_ok_blocking(|| match ctl_at(url, &args, b"") {
+        put if put.code == Some(0) => Ok(()),
+        put => Err(format!("{put:?}: {}", read_log(dir))),
+    });
+}
+
+/// Waits until the log contains `line`, and returns the log. Use it only if the line is tested.
+fn wait_for_log(dir: &Path, line: &str) -> String {
+    until_ok_blocking(|| match read_log(dir) {
         log if log.contains(line) => Ok(log),
         log => Err(format!("the log lacks {line:?}: {log}")),
     })
@@ -80,19 +96,21 @@ fn members_connect_by_unix_sockets() {
     let urls = dirs.each_ref().map(|dir| format!("unix://{}/peer.sock", dir.path().display()));
     let named = |(index, url): (usize, &String)| format!("{index}={url}");
     let cluster = urls.iter().enumerate().map(named).collect::<Vec<_>>().join(",");
+    let clients = [(); 3].map(|()| format!("http://127.0.0.1:{}", free_port()));
     let mut children: Vec<Child> = Vec::new();
     for (index, (dir, peer)) in dirs.iter().zip(&urls).enumerate() {
-        let client = format!("http://127.0.0.1:{}", free_port());
+        let client = &clients[index];
         let command = etcd(dir.path())
-            .args(["--name", &index.to_string(), "--listen-client-urls", &client])
-            .args(["--advertise-client-urls", &client, "--listen-peer-urls", peer])
+            .args(["--name", &index.to_string(), "--listen-client-urls", client])
+            .args(["--advertise-client-urls", client, "--listen-peer-urls", peer])
             .args(["--initial-advertise-peer-urls", peer, "--initial-cluster", &cluster])
+            .args(["--election-timeout", LONG_ELECTION_MS])
             .stderr(File::create(dir.path().join("log")).expect("create a file"))
             .spawn();
         children.push(command.expect("spawn the process"));
     }
-    for dir in &dirs {
-        wait_for_log(dir.path(), "\"msg\":\"ready to serve client requests\"");
+    for (dir, client) in dirs.iter().zip(&clients) {
+        wait_for_put(dir.path(), client, &[]);
     }
     for child in &mut children {
         terminate(child);
@@ -138,11 +156,13 @@ async fn the_tcp_gateway_forwards_to_running_members() {
         .stderr(File::create(dir.path().join("log")).expect("create a file"))
         .spawn()
         .expect("spawn the process");
-    wait_for_log(dir.path(), "ready to proxy client requests");
+    until_ok(async || TcpStream::connect(&address).await).await;
     for n in 0..4 {
         let channel = Channel::from_shared(format!("http://{address}")).expect("an address");
         let mut kv = KvClient::new(channel.connect().await.expect("connect"));
         kv.put(put("k", &n.to_string())).await.expect("put");
     }
     assert!(terminate(&mut gateway).is_some());
+    let log = read_log(dir.path());
+    assert!(log.contains("ready to proxy client requests"), "etcd's line is missing: {log}");
 }

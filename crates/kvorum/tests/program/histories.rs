@@ -68,8 +68,7 @@ async fn form_one_cluster(etcdutl: Option<&Path>) {
     ];
     // A member still knows the others after a start at which they were not there.
     servers[0].start();
-    eventually("a member that waits", async || servers[0].printed().contains("waiting for: b, c"))
-        .await;
+    servers[0].wait_until_refusing("waiting for member b and c").await;
     servers[0].kill();
     start_all(&mut servers).await;
     servers[0].kv().put(put("a", "new")).await.expect("put");

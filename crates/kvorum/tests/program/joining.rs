@@ -52,7 +52,7 @@ async fn a_name_and_a_token_can_be_corrected_until_the_cluster_has_formed() {
     let other_token = servers[1].twin().in_directory(&servers[1]);
     for mut wrong in [misnamed, other_token.with(&["--initial-cluster-token=typo"])] {
         wrong.start();
-        wrong.wait_until_printed("the cluster has not formed").await;
+        wrong.wait_until_refusing("the cluster has not formed").await;
     }
     start_all(&mut servers).await;
 }

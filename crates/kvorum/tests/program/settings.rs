@@ -6,19 +6,17 @@ use std::process::Command;
 
 use rcgen::{CertificateParams, KeyPair};
 
-use super::drop_in::{etcd, terminate, wait_for_log};
-use crate::common::etcd::run;
+use super::drop_in::{etcd, read_log, terminate, wait_for_put};
+use crate::common::ctl::ctl_at;
 use crate::common::server::free_port;
 
-const READY: &str = "\"msg\":\"ready to serve client requests\"";
-
-/// Runs a member until it is ready. Returns its log.
-fn run_until_ready(dir: &Path, command: &mut Command) -> String {
+/// Runs a member until it takes a put at `url`. Returns its log.
+fn run_until_ready(dir: &Path, url: &str, command: &mut Command) -> String {
     let log = File::create(dir.join("log")).expect("create a file");
     let mut child = command.stderr(log).spawn().expect("spawn the process");
-    let printed = wait_for_log(dir, READY);
+    wait_for_put(dir, url, &[]);
     terminate(&mut child);
-    printed
+    read_log(dir)
 }
 
 #[test]
@@ -37,7 +35,8 @@ fn a_k3s_configuration_starts_a_member_even_in_utf_16() {
     let utf16: Vec<u8> = units.flat_map(u16::to_le_bytes).collect();
     for file in [text.into_bytes(), utf16] {
         fs::write(dir.path().join("etcd.yml"), file).expect("write the file");
-        let log = run_until_ready(dir.path(), etcd(dir.path()).args(["--config-file", "etcd.yml"]));
+        let mut command = etcd(dir.path());
+        let log = run_until_ready(dir.path(), &client, command.args(["--config-file", "etcd.yml"]));
         assert!(log.contains("--experimental-initial-corrupt-check"), "{log}");
     }
 }
@@ -61,14 +60,9 @@ fn a_unix_socket_uses_tls_if_its_url_says_so() {
         .stderr(File::create(path("log")).expect("create a file"))
         .spawn()
         .expect("spawn the process");
-    wait_for_log(dir.path(), READY);
-    let ctl = |url: &str, flags: &[&str]| {
-        let args = [flags, &["--command-timeout=2s", "put", "a", "b"]].concat();
-        run(env!("CARGO_BIN_EXE_kvorum").as_ref(), url, &args, b"")
-    };
-    let put = ctl(&url, &["--cacert", &path("cert.pem")]);
-    assert_eq!((put.code, put.out.as_str()), (Some(0), "OK\n"), "{put:?}");
-    let plain = ctl(&url.replace("unixs", "unix"), &[]);
+    wait_for_put(dir.path(), &url, &["--cacert", &path("cert.pem")]);
+    let put = ["--command-timeout=2s", "put", "a", "b"];
+    let plain = ctl_at(&url.replace("unixs", "unix"), &put, b"");
     assert_ne!(plain.code, Some(0), "clear text must be refused: {plain:?}");
     terminate(&mut child);
 }
