@@ -1,6 +1,8 @@
 // Waiting by condition. The bounds are there so that a test that fails ends; they are wide, because
 // the machine may be slow, and no test proves its point by them.
 
+import { AssertionError } from 'node:assert';
+
 import { timedOut } from './timeouts.mjs';
 
 /** How long a condition may take unless the test says otherwise. */
@@ -13,7 +15,7 @@ export const sleep = (ms) => new Promise((resume) => setTimeout(resume, ms));
 /**
  * Looks again and again until `look` answers something true, and answers that. Whatever `look`
  * throws counts as "not yet". After `within` it throws the error of `timedOut`, or the last error
- * if that shows a bug.
+ * if that shows a bug or a wrong value.
  */
 export async function until(what, look, within = PATIENCE_MS) {
   const end = performance.now() + within;
@@ -28,7 +30,9 @@ export async function until(what, look, within = PATIENCE_MS) {
     }
     await sleep(LOOK_EVERY_MS);
   } while (performance.now() < end);
-  if (isBug(last)) throw new Error(`waited for ${what}: ${last}`, { cause: last });
+  if (isBug(last) || last instanceof AssertionError) {
+    throw new Error(`waited for ${what}: ${last}`, { cause: last });
+  }
   const seen = last instanceof Error ? last.message : JSON.stringify(last);
   throw timedOut(`waited ${within} ms for ${what}; last seen: ${seen}`);
 }

@@ -55,6 +55,13 @@ test('a wait that meets a bug is no timeout', async () => {
   assert.equal(await after(new TypeError('fetch failed', { cause: new Error() })), 'TimeoutError');
 });
 
+test('an assertion that keeps failing is no timeout', async () => {
+  const wrong = until('two', () => assert.equal(1, 2), 0);
+  assertPlain(await wrong.catch((error) => error), /^waited for two: AssertionError/);
+  let count = 0;
+  await until('two', () => assert.equal((count += 1), 2) ?? true);
+});
+
 test('a panic is quoted, however its text is split', async () => {
   const child = Object.assign(new EventEmitter(), { stderr: new EventEmitter() });
   watchProcess('it', child);
