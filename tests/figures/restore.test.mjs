@@ -19,7 +19,7 @@ const WITHIN_MS = 600_000;
 scene(
   'a restore in a page',
   async (stage) => {
-    const [server] = await stage.servers(['a']);
+    const [server] = await stage.servers(['a'], { shortTimeouts: true });
     const fill = `bench txn-put --total ${KEYS / 100} --txn-ops 100 --val-size 1000 --sequential-keys --key-space-size ${KEYS}`;
     await promisify(execFile)(need('KVORUM_BIN'), [
       ...fill.split(' '),

@@ -18,7 +18,7 @@ const WITHIN_MS = 1_800_000;
 /** Writes the backup, unless KVORUM_BACKUP names one from an earlier run. */
 async function backup(stage) {
   if (process.env.KVORUM_BACKUP) return process.env.KVORUM_BACKUP;
-  const [server] = await stage.servers(['a'], { start: [] });
+  const [server] = await stage.servers(['a'], { start: [], shortTimeouts: true });
   server.flags = ['--quota-backend-bytes', '8000000000'];
   await server.start();
   const fill = `bench txn-put --total ${KEYS / 100} --txn-ops 100 --key-size 48 --val-size 1700 --sequential-keys --key-space-size ${KEYS}`;

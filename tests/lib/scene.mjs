@@ -49,9 +49,9 @@ class Scene {
     return hub;
   }
 
-  /** Servers of these names, in one cluster; those of `start` run. `behind`: see `servers`. */
-  async servers(names, { start = names, behind } = {}) {
-    const members = await servers(this.dir, names, behind);
+  /** Servers of these names, in one cluster; those of `start` run. `options`: see `servers`. */
+  async servers(names, { start = names, ...options } = {}) {
+    const members = await servers(this.dir, names, options);
     this.members.push(...members);
     const started = members.filter(({ name }) => start.includes(name));
     await Promise.all(started.map((server) => server.start()));

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 
+import { electionFlags } from './election.mjs';
 import { need } from './env.mjs';
 import { Etcdctl } from './etcdctl.mjs';
 import { freePorts } from './ports.mjs';
@@ -13,14 +14,16 @@ import { until } from './until.mjs';
 /**
  * Members of these names that know of each other, not started. Their data is in `dir`. Others are
  * `behind` relays: `{ names, relays }`, without `relays` behind those of the servers themselves.
+ * `shortTimeouts`: see `electionFlags`.
  */
-export async function servers(dir, names, behind = { names: [] }) {
+export async function servers(dir, names, { behind = { names: [] }, shortTimeouts = false } = {}) {
   const ports = await freePorts(2 * names.length);
   const members = names.map((name, n) => new Server(dir, name, ports[2 * n], ports[2 * n + 1]));
   const urls = members.map(({ name, peer }) => `${name}=${peer}`);
   const cluster = [...urls, ...behind.names.map((name) => `${name}=relay`)].join(',');
   for (const member of members) {
     member.cluster = cluster;
+    member.shortTimeouts = shortTimeouts;
     member.relays = (behind.relays ?? []).map(({ url }) => url);
   }
   return members;
@@ -34,6 +37,7 @@ export class Server {
     this.peer = `http://127.0.0.1:${peer}`;
     this.etcdctl = new Etcdctl(`127.0.0.1:${client}`);
     this.relays = [];
+    this.shortTimeouts = false;
     this.flags = [];
     this.log = '';
     this.child = null;
@@ -46,6 +50,7 @@ export class Server {
       '--listen-client-urls', this.url, '--advertise-client-urls', this.url,
       '--listen-peer-urls', this.peer, '--initial-advertise-peer-urls', this.peer,
       '--initial-cluster', this.cluster, ...this.relays.flatMap((url) => ['--relay', url]),
+      ...electionFlags(this),
     ];
     const child = spawn(need('KVORUM_BIN'), ['server', ...flags, ...this.flags]);
     watchProcess(`server ${this.name}`, child);

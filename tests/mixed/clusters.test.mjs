@@ -20,7 +20,8 @@ const GOES_ON_MS = 30_000;
 
 scene('a tab, Node, an object and two servers lose nothing, whoever is killed', async (stage) => {
   const hub = await stage.hub();
-  const [a, b] = await stage.servers(['a', 'b'], { behind: { names: BEHIND, relays: [hub] } });
+  const behind = { names: BEHIND, relays: [hub] };
+  const [a, b] = await stage.servers(['a', 'b'], { behind, shortTimeouts: true });
   const tab = await tabOf(stage, hub);
   const [node] = stage.nodes(hub, ['2'], { members: ALL });
   const others = [tab, node, await object(stage, hub)];
@@ -37,7 +38,8 @@ scene('a tab, Node, an object and two servers lose nothing, whoever is killed', 
 
 scene('two servers are relay enough, and either may be killed', async (stage) => {
   stage.expects(...HUB_GONE);
-  const [a, b] = await stage.servers(['a', 'b'], { behind: { names: BEHIND } });
+  const behind = { names: BEHIND };
+  const [a, b] = await stage.servers(['a', 'b'], { behind, shortTimeouts: true });
   const tab = await tabOf(stage, a);
   stage.nodes([a, b], ['2'], { members: ALL });
   stage.nodes([a, b], ['3'], { members: ALL, deno: true });

@@ -88,7 +88,7 @@ async function play(stage) {
   const [seed] = seeds(1);
   const random = randomOf(seed);
   const pick = (items) => items[Math.floor(random() * items.length)];
-  const servers = await stage.servers(['a', 'b', 'c']);
+  const servers = await stage.servers(['a', 'b', 'c'], { shortTimeouts: true });
   const guests = [];
   for (const server of servers) guests.push(await joinAt(stage, server, server.name !== 'a'));
 

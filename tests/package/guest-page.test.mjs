@@ -11,7 +11,7 @@ import { Site, ownsLock } from './tabs/browsers.mjs';
 async function start(stage) {
   stage.expects(...HUB_GONE);
   const site = await Site.start(stage);
-  const [server] = await stage.servers(['a'], { start: [] });
+  const [server] = await stage.servers(['a'], { start: [], shortTimeouts: true });
   server.flags = ['--cors', '*'];
   await server.start();
   const line = await startSlowLine(stage, 1e7, new URL(server.url).port, 0);

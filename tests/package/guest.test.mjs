@@ -12,7 +12,7 @@ import { sleep, until } from '../lib/until.mjs';
 import { kvorum } from './installed.mjs';
 
 async function start(stage) {
-  const [server] = await stage.servers(['a']);
+  const [server] = await stage.servers(['a'], { shortTimeouts: true });
   const line = await startSlowLine(stage, 1e7, new URL(server.url).port, 0);
   const invite = async () =>
     (await ctl(server, 'member', 'invite')).trim().replace(server.url, line.url);

@@ -26,7 +26,7 @@ test('a start stalls only a minute after its last progress', async () => {
 });
 
 scene('a program sees how far a join is, cancels it, and tries again', async (stage) => {
-  const [server] = await stage.servers(['a']);
+  const [server] = await stage.servers(['a'], { shortTimeouts: true });
   await fill(server.url, 1_000_000);
   const line = await startSlowLine(stage, 400_000, new URL(server.url).port);
   const link = (await ctl(server, 'member', 'invite')).trim().replace(server.url, line.url);
@@ -51,7 +51,7 @@ scene('a program sees how far a join is, cancels it, and tries again', async (st
 scene(
   'a guest gets the log once despite bursts, and leaves if it has no directory',
   async (stage) => {
-    const [server] = await stage.servers(['a']);
+    const [server] = await stage.servers(['a'], { shortTimeouts: true });
     await fill(server.url, 1_500_000);
     const line = await startSlowLine(stage, 400_000, new URL(server.url).port);
     const link = await ctl(server, 'member', 'invite', '--uses', '2');

@@ -40,7 +40,7 @@ const KEYS = `return (await etcd.get('k/', { prefix: true })).kvs.map(({ key }) 
 
 async function invitation(stage) {
   stage.expects(...HUB_GONE);
-  const [server] = await stage.servers(['a'], { start: [] });
+  const [server] = await stage.servers(['a'], { start: [], shortTimeouts: true });
   server.flags = ['--cors', '*'];
   await server.start();
   return (await ctl(server, 'member', 'invite')).trim();

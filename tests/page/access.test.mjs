@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { scene } from '../lib/scene.mjs';
 import { button, press, serverWithPage } from './lib/page.mjs';
 import { logIn } from './lib/login.mjs';
@@ -50,7 +51,7 @@ for (const [section, selector] of [
   ['Health', '[data-health]'],
 ]) {
   scene(`${section} drops what it shows when logins are turned on`, async (stage) => {
-    const hub = await stage.hub();
+    const hub = await hubWithLongTimeouts(stage);
     const tab = await (await stage.browser(hub)).open('/');
     await tab.leader();
     await hub.etcdctl.run('put', 'secret', 'value');

@@ -15,7 +15,7 @@ const PANEL = '#branch';
 const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
 
 async function start(stage, ...flags) {
-  const [server] = await stage.servers(['a'], { start: [] });
+  const [server] = await stage.servers(['a'], { start: [], shortTimeouts: true });
   await Object.assign(server, { flags }).start();
   const browser = await stage.browser(server);
   return { server, browser, etcdctl: server.etcdctl };

@@ -5,6 +5,7 @@ import { readFile, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
@@ -12,7 +13,7 @@ const OLD_FILE = new URL('../../web/admin/src/import/export-0.6.jsonl', import.m
 const OUTCOME = '[data-deed=import] [role=status]';
 
 scene('each export of the web UI is imported with the time that its keys had', async (stage) => {
-  const hub = await stage.hub();
+  const hub = await hubWithLongTimeouts(stage);
   const { etcdctl } = hub;
   const browser = await stage.browser(hub);
   const tab = await browser.open('/');

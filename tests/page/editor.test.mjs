@@ -70,7 +70,7 @@ scene('the editor writes, asks and deletes by real keys and clicks', async (stag
 });
 
 scene("a guest's form asks before it replaces a key of the server", async (stage) => {
-  const [server] = await stage.servers(['a']);
+  const [server] = await stage.servers(['a'], { shortTimeouts: true });
   await server.etcdctl.run('put', 'bo', 'kept');
   const link = await ctl(server, 'member', 'invite');
   const tab = await (await stage.browser(server)).open(link.trim().replace('#', '?member=bo#'));

@@ -23,7 +23,7 @@ const drawn = ({ page }, prefix, pattern) =>
   });
 
 scene('the page of a server refuses other clusters, and guesses no state', async (stage) => {
-  const [a, b, c] = await stage.servers(['a', 'b', 'c']);
+  const [a, b, c] = await stage.servers(['a', 'b', 'c'], { shortTimeouts: true });
   const tab = await (await stage.browser(b)).open();
   await tab.member('b', { links: /a up,c up|c up,a up/, role: /leader|follower/ });
   for (const name of ['a', 'c']) await drawn(tab, `Member ${name} `, / (leader|reachable)\b/);

@@ -14,7 +14,7 @@ const press = ({ page }, name) => page.getByRole('button', { name, exact: true }
 const row = (name) => `[data-health="${name}"]`;
 
 scene('each server answers for itself, and one that is down is unknown', async (stage) => {
-  const servers = await stage.servers(['a', 'b', 'c']);
+  const servers = await stage.servers(['a', 'b', 'c'], { shortTimeouts: true });
   const tab = await (await stage.browser(servers[0])).open();
   await tab.says(MAJORITY, /^3 of 3 voters answer, and a write needs 2\. Any 1 of them may fail/);
   for (const { name } of servers) await tab.says(row(name), /0 entries.* of 2\.1 GB.*none/);

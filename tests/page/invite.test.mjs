@@ -52,7 +52,7 @@ scene('whoever opens the link of an invitation is a member', async (stage) => {
 });
 
 scene('an invitation to servers is followed at any of them', async (stage) => {
-  const servers = await stage.servers(['a', 'b', 'c']);
+  const servers = await stage.servers(['a', 'b', 'c'], { shortTimeouts: true });
   const console = await (await stage.browser(servers[0])).open('/');
   const links = [await invite(console), await ctl(servers[1], 'member', 'invite')];
   // At most one of the two leads: the other one's relay is the way to it.
@@ -82,7 +82,7 @@ scene('an invitation to servers is followed at any of them', async (stage) => {
 });
 
 scene('guests come and go, and a lone server goes on', async (stage) => {
-  const [server] = await stage.servers(['solo']);
+  const [server] = await stage.servers(['solo'], { shortTimeouts: true });
   const link = (await ctl(server, 'member', 'invite', '--uses', '9', '--vote')).trim();
   const { pathname, search, hash } = new URL(link);
   const browser = await stage.browser(server);

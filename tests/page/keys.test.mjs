@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
@@ -57,7 +58,7 @@ scene('values that no link carries all at once are read one by one', async (stag
 });
 
 scene('without a majority the page says what waits and for what', async (stage) => {
-  const { tab, etcdctl } = await formed(stage);
+  const { tab, etcdctl } = await formed(stage, { shortTimeouts: true });
   await etcdctl.run('put', 'a', '1');
   await tab.row('a', '1');
   for (const name of ['2', '3']) {
@@ -153,8 +154,8 @@ scene('many things at once: events, leases, transactions and deletions', async (
   assert.equal(await etcdctl.value('x/1'), 'newer');
 });
 
-async function formed(stage) {
-  const hub = await stage.hub();
+async function formed(stage, { shortTimeouts = false } = {}) {
+  const hub = await (shortTimeouts ? stage.hub() : hubWithLongTimeouts(stage));
   const tab = await (await stage.browser(hub)).open('/#/keys');
   await tab.leader();
   return { hub, tab, etcdctl: hub.etcdctl };

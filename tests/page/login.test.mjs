@@ -1,11 +1,12 @@
 // A cluster that has users: the page asks who is there.
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
 
 scene('whoever logs in on the page sees and changes what he may', async (stage) => {
-  const hub = await stage.hub();
+  const hub = await hubWithLongTimeouts(stage);
   const browser = await stage.browser(hub);
   const tab = await browser.open('/');
   await tab.leader();

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { filter } from '../lib/keys.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
@@ -60,7 +61,7 @@ scene('a page and etcdctl see the same keys', async (stage) => {
 });
 
 scene('a page reads the past, and says in words what is wrong', async (stage) => {
-  const hub = await stage.hub();
+  const hub = await hubWithLongTimeouts(stage);
   const { etcdctl } = hub;
   const page = await (await stage.browser(hub)).open('/');
   await page.leader();
@@ -101,7 +102,7 @@ scene('a page reads the past, and says in words what is wrong', async (stage) =>
 });
 
 scene('etcdctl sees the members', async (stage) => {
-  const hub = await stage.hub();
+  const hub = await hubWithLongTimeouts(stage);
   const page = await (await stage.browser(hub)).open('/');
   const leader = await page.leader();
   const list = JSON.parse(await hub.etcdctl.run('member', 'list', '-w', 'json'));

@@ -57,7 +57,7 @@ scene('the page of one server shows its member and runs none', async (stage) => 
 });
 
 scene('the page of one of three servers shows all members', async (stage) => {
-  const [a, b, c] = await stage.servers(['a', 'b', 'c']);
+  const [a, b, c] = await stage.servers(['a', 'b', 'c'], { shortTimeouts: true });
   const browser = await stage.browser(b);
   const tab = await browser.open();
   await tab.says('.members > .about', /No member runs in this page/);

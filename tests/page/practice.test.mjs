@@ -22,7 +22,7 @@ async function learnCompaction(tab) {
 }
 
 scene('lessons leave the data of a server alone', async (stage) => {
-  const [server] = await stage.servers(['default']);
+  const [server] = await stage.servers(['default'], { shortTimeouts: true });
   for (const value of ['a', 'b', 'c']) await until('a put', () => ctl(server, 'put', 'key', value));
   const browser = await stage.browser(server);
   await learnCompaction(await browser.open('/?lesson=compaction'));

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { drop } from '../lib/drop.mjs';
 import { need } from '../lib/env.mjs';
 import { ctl } from '../lib/etcdctl.mjs';
@@ -100,7 +101,7 @@ scene('a backup that is dropped on a static page is read where it is', async (st
 
 scene('files that people have are imported after a preview', async (stage) => {
   const server = await filled(stage);
-  const hub = await stage.hub();
+  const hub = await hubWithLongTimeouts(stage);
   const tab = await (await stage.browser(hub)).open('/');
   await tab.leader();
   const save = async (name, content) => {

@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { connect } from 'node:http2';
 import { join } from 'node:path';
 
+import { hubWithLongTimeouts } from '../lib/election.mjs';
 import { put } from '../lib/puts.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
@@ -16,7 +17,7 @@ const MAJORITY = 2;
 const PUTS = 60;
 
 scene('every acknowledged put was synced on a majority before', async (stage) => {
-  const hub = await stage.hub();
+  const hub = await hubWithLongTimeouts(stage);
   const browser = await stage.browser(hub);
   const page = await browser.open('/');
   await page.leader();

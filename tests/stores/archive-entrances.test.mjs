@@ -100,7 +100,7 @@ async function prepare(stage, project) {
       return { url };
     },
     async servers(names, flags) {
-      const all = await servers(newPath(), names);
+      const all = await servers(newPath(), names, { shortTimeouts: true });
       stage.members.push(...all);
       return all.map((server) => Object.assign(server, { flags }));
     },
@@ -326,7 +326,7 @@ scene('a member that has waited begins with the same data as its cluster', async
     'kvorum server': [
       join(stage.dir, 'archive'),
       async (url) => {
-        const all = await servers(newPath(), ['a', 'b', 'c']);
+        const all = await servers(newPath(), ['a', 'b', 'c'], { shortTimeouts: true });
         stage.members.push(...all);
         return all.map((server) => ({
           start: (restores = true) =>

@@ -33,7 +33,7 @@ scene(
   'a guest rests at an object and at a server, and is there for the next write',
   async (stage) => {
     const peers = await Peers.start(stage, { MEMBERS: 1 });
-    const [server] = await stage.servers(['a']);
+    const [server] = await stage.servers(['a'], { shortTimeouts: true });
     const play = async (name, url, link, put) => {
       const line = await startSlowLine(stage, 10_000_000, new URL(url).port, 0);
       const states = [];

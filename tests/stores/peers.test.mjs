@@ -195,7 +195,7 @@ scene(
 scene(
   'the last guest of a server comes back after its removal',
   async (stage) => {
-    const [server] = await stage.servers(['a']);
+    const [server] = await stage.servers(['a'], { shortTimeouts: true });
     const peers = await Peers.start(stage);
     const operator = peers.kvorum.connect(server.url);
     const options = { join: () => operator.invite() };

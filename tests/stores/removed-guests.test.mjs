@@ -11,7 +11,7 @@ import { until } from '../lib/until.mjs';
 import { kvorum } from '../package/installed.mjs';
 
 async function ofServer(stage, { hub, staysOpen }) {
-  const [server] = await stage.servers(['a'], { start: [] });
+  const [server] = await stage.servers(['a'], { start: [], shortTimeouts: true });
   if (hub) server.relays = [hub.url];
   await server.start();
   const operator = kvorum.connect(server.url);

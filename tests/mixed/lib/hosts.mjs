@@ -66,6 +66,7 @@ async function server(stage, { name, proxy, port, members }) {
   const member = new Server(stage.dir, name, port, ...(await lastingPorts(1)));
   member.cluster = `${(members ?? [name]).map((each) => `${each}=relay`)}`;
   member.relays = [proxy.url];
+  member.shortTimeouts = true;
   member.flags = ['--initial-cluster-state', members ? 'new' : 'existing'];
   stage.members.push(member);
   return member;

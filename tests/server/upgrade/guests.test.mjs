@@ -18,7 +18,7 @@ scene(
     const file = await unpack(stage, 'KVORUM_RELEASED_PACKAGE');
     const { open } = await import(file('joined/node/index.js'));
     const peers = await Peers.start(stage, { MEMBERS: 1 });
-    const [server] = await stage.servers(['a']);
+    const [server] = await stage.servers(['a'], { shortTimeouts: true });
     const play = async (place, url, invite) => {
       const line = await startSlowLine(stage, 10_000_000, new URL(url).port, 0);
       const link = async () => (await invite()).trim().replace(url, line.url);
