@@ -8,4 +8,5 @@ pub(crate) mod changes;
 pub(crate) mod claims;
 pub(crate) mod list;
 pub(crate) mod reconfigure;
+pub(crate) mod upgrade;
 pub(crate) mod voting;

@@ -39,6 +39,7 @@ use crate::local::reachable_leader;
 use crate::members::changes;
 use crate::members::claims::Claims;
 use crate::members::reconfigure::Reconfigurer;
+use crate::members::upgrade;
 use crate::proposals::Proposals;
 use crate::proposals::dedup::DedupTable;
 use crate::reads::paged_read::PagedReads;
@@ -50,8 +51,8 @@ use crate::space::Space;
 use crate::state::membership::Members;
 use crate::state::replicated::Replicated;
 use crate::waiting::Waiting;
+use crate::writes::expiry;
 use crate::writes::passwords::Passwords;
-use crate::writes::propose;
 
 /// The parts of a [`Running`] member that exist before its raft starts.
 #[derive(Default)]
@@ -187,11 +188,11 @@ impl Running {
         self.answer_waits(local, state);
         self.elections.campaign_if_due(local, &mut self.raft);
         self.propose_waiting(local, state);
-        propose::raise_level(local, state, &mut self.raft, &mut self.proposed_level);
+        upgrade::raise_level(local, state, &mut self.raft, &mut self.proposed_level);
         if self.reconfigurer(local, state).remove_others() {
             changes::end_forcing(local, state, &mut self.raft);
         }
-        propose::revoke_expired(
+        expiry::revoke_expired(
             local,
             state,
             &mut self.raft,

@@ -4,6 +4,7 @@
 //! [`propose`] appends it to the log, or forwards it to the leader. A guest [`repeats`] what was
 //! lost on that way.
 
+pub(crate) mod expiry;
 pub(crate) mod passwords;
 pub(crate) mod propose;
 pub(crate) mod repeats;

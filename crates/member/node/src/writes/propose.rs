@@ -2,34 +2,28 @@
 //! forwards them to the leader. [`crate::proposals`] shows the states of a write.
 
 use api::frame::PeerBody;
-use api::identity::{ClusterId, RaftId};
-use api::lease::LeaseRevokeRequest;
+use api::identity::RaftId;
 use api::limits::RequestLimits;
 use api::maintenance::AlarmType;
 use api::session::Request;
 use api::{Error, Message, Result, limits};
 use mvcc::check;
 
-use crate::auth::AuthInfo;
 use crate::comparison::Comparison;
 use crate::consensus::admission::{Admit, Forwarded};
 use crate::consensus::raft_node::RaftNode;
 use crate::consensus::request_id::RequestId;
-use crate::leases::Leases;
 use crate::local::Local;
 use crate::members::reconfigure::Reconfigurer;
 use crate::peers::frames::split_into_frames;
 use crate::proposals::Proposals;
 use crate::proposals::dedup::{DedupTable, WriteStatus};
-use crate::rng::mix_all;
 use crate::space::Space;
 use crate::space::alarm::Cause;
 use crate::space::deletions;
 use crate::space::disarm::is_outdated;
 use crate::state::alarms::needs_space;
 use crate::state::command::Command;
-use crate::state::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
-use crate::state::membership::Rules;
 use crate::state::replicated::Replicated;
 use crate::waiting::Waiting;
 
@@ -362,70 +356,4 @@ fn is_deletion(command: &[u8]) -> bool {
         matches!(request, Request::DeleteRange(_) | Request::Txn(_) | Request::LeaseRevoke(_))
             && !needs_space(&request)
     })
-}
-
-/// Proposes to revoke the leases that have expired, if this member leads and does not sleep.
-pub(crate) fn revoke_expired(
-    local: &mut Local,
-    state: &Replicated,
-    raft: &mut RaftNode,
-    (leases, space): (&mut Leases, &mut Space),
-    proposals: &mut Proposals,
-) {
-    if local.policies.has_wall_leases() {
-        return;
-    }
-    let me = local.requester(raft.id());
-    let Replicated { store, users, followed, .. } = state;
-    let now = local.now();
-    let grace = local.config.timing.election_ms;
-    let term = (raft.is_leader() && raft.has_committed_in_term()).then(|| raft.term());
-    leases.lead(term, now, grace, store);
-    if followed.is_following() {
-        // Only the followed cluster revokes leases.
-        return;
-    }
-    while let Some(id) = deletions::next_expired(local, state, space, leases) {
-        let request = Request::LeaseRevoke(LeaseRevokeRequest { id });
-        let auth = users.is_enabled().then(AuthInfo::member);
-        let next_id = proposals.next_id(me);
-        let command = Command { id: next_id, request, auth, ..<_>::default() }.encode_to_vec();
-        if raft.admits(command.len(), false) != Admit::Now || !raft.propose(command, false) {
-            return;
-        }
-        leases.revoke(id);
-        local.lease_counts.expired += 1;
-    }
-}
-
-/// If this member leads, proposes the highest [level](crate::state::level) that every member's
-/// build supports. `proposed` is the term in which it has last proposed a level, and that level.
-pub(crate) fn raise_level(
-    local: &Local,
-    state: &Replicated,
-    raft: &mut RaftNode,
-    proposed: &mut (u64, u32),
-) {
-    if state.level >= local.config.level {
-        return;
-    }
-    // Ignore disconnected guests, so that they cannot block an upgrade. A guest that returns with
-    // too old a build refuses to start.
-    let rules = Rules::new(local.identity.formed().map_or(ClusterId(0), |(id, _)| id), LEVEL);
-    let is_required = |id| state.members.get(id).is_none_or(|member| !rules.is_guest(member));
-    let level = local.peers.level(is_required).min(local.config.level);
-    let proposal = (raft.term(), level);
-    if level <= state.level || proposal == *proposed {
-        return;
-    }
-    let mut change = LevelChange { level, ..LevelChange::default() };
-    if state.level < ORIGINS && level >= ORIGINS {
-        // The members agree on an origin, and check once that they have come to the same data.
-        change.origin = mix_all(&[local.identity.boot().nonce, raft.term()]).max(1);
-        change.checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: false });
-    }
-    let command = change.encode_to_vec();
-    if raft.admits(command.len(), false) == Admit::Now && raft.propose(command, false) {
-        *proposed = proposal;
-    }
 }
