@@ -173,7 +173,7 @@ func (log *kvorumLog) inEtcdsForm() ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// translate returns the id of a Command (crates/member/node/src/state/command.rs) and its request in etcd's
+// translate returns the id of a Command (crates/member/node/src/state/command) and its request in etcd's
 // format. The request is nil if the tests do not compare its type.
 func translate(command []byte) (string, []byte, error) {
 	fields, err := messages(command)

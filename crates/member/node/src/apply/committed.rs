@@ -1,19 +1,18 @@
-//! Committed entries that are not applied yet, and their commands.
+//! Committed entries that are not applied yet.
 
 use std::collections::VecDeque;
 
 use api::cluster::MemberRemoveRequest;
 use api::identity::RaftId;
 use api::session::{Request, Response};
-use api::{Message, Result};
+use api::{Error, Result};
 use mvcc::WriteTxn;
-use raft::eraftpb::{ConfChange, Entry, EntryType};
+use raft::eraftpb::Entry;
 
 use crate::auth::LeaseKeys;
 use crate::consensus::log::LogPosition;
 use crate::consensus::request_id::RequestId;
-use crate::state::command::Command;
-use crate::state::level::LevelChange;
+use crate::state::command::LogEntry;
 
 #[derive(Default)]
 pub(crate) struct Committed {
@@ -53,6 +52,13 @@ pub(crate) enum Work {
     Write(WriteTxn),
 }
 
+impl Work {
+    /// The end of a command that no client has requested. It fails only if this member is damaged.
+    pub(crate) fn internal(result: Result<(), String>) -> Self {
+        Self::Done(result.map(|()| Response::Nothing).map_err(Error::Damaged))
+    }
+}
+
 impl Committed {
     /// The state at a start with this commit index.
     pub(crate) fn new(commit: u64) -> Self {
@@ -62,39 +68,11 @@ impl Committed {
     /// Whether the entry that is held removes this member.
     pub(crate) fn holds_removal_of(&self, RaftId(id): RaftId) -> bool {
         let first = self.entries.front().filter(|_| self.is_held);
-        let command = first.and_then(|entry| command_of(entry).ok()?);
+        let command = first.and_then(|entry| LogEntry::parse(entry).ok()?.into_command());
         command.is_some_and(|command| command.request == MemberRemoveRequest { id }.into())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty() && self.in_progress.is_none()
-    }
-}
-
-/// Decodes the command in a committed entry, if it has one.
-pub(crate) fn command_of(entry: &Entry) -> Result<Option<Command>, String> {
-    let unknown = || format!("entry {} has a command that is unknown to this version", entry.index);
-    if entry.entry_type() == EntryType::EntryConfChange {
-        // The context of raft's `ConfChange` carries the command.
-        let change = ConfChange::decode(&*entry.data).map_err(|error| error.to_string())?;
-        let command = Command::decode(&*change.context).map_err(|error| error.to_string())?;
-        let is_known = command.claim.is_some()
-            || command.status_change.is_some()
-            || !command.enrolled.is_empty()
-            || command.request.changes_members();
-        return if is_known { Ok(Some(command)) } else { Err(unknown()) };
-    }
-    match (entry.entry_type(), entry.data.is_empty()) {
-        (EntryType::EntryNormal, true) => Ok(None),
-        (EntryType::EntryNormal, false) => match Command::decode(&*entry.data) {
-            Ok(command) if command.request.is_change() => Ok(Some(command)),
-            Ok(command @ Command { request: Request::LeaseKeepAlive(_), wall_ms: Some(_), .. }) => {
-                Ok(Some(command))
-            }
-            Ok(_) if LevelChange::read(&entry.data).level > 0 => Ok(None),
-            Ok(_) => Err(unknown()),
-            Err(error) => Err(format!("entry {} cannot be read: {error}", entry.index)),
-        },
-        _ => Err(format!("entry {} is of an unknown kind", entry.index)),
     }
 }

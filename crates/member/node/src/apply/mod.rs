@@ -14,13 +14,14 @@ pub(crate) mod committed;
 use api::auth::{AuthenticateRequest, AuthenticateResponse, User};
 use api::follow::{FollowRequest, FollowResponse};
 use api::kv::{CompactionResponse, ResponseHeader};
+use api::member_keys::MemberKey;
 use api::session::{Request, Response};
 use api::{Error, Result};
 use mvcc::base::SharedBase;
 use mvcc::{Budget, Store, WriteTxn};
-use raft::eraftpb::EntryType;
+use raft::eraftpb::{Entry, EntryType};
 
-use crate::apply::committed::{Applying, Committed, Work, command_of};
+use crate::apply::committed::{Applying, Committed, Work};
 use crate::auth::{AuthInfo, Tokens, Users};
 use crate::clients::caller::Caller;
 use crate::clock::Time;
@@ -36,8 +37,9 @@ use crate::proposals::Proposals;
 use crate::reads::watches::Watches;
 use crate::state::alarms::Alarms;
 use crate::state::applied_state::AppliedState;
-use crate::state::command::Command;
-use crate::state::level::LevelChange;
+use crate::state::command::{Command, Kind, LogEntry};
+use crate::state::level::Checkpoint;
+use crate::state::membership::{Claim, StatusChange};
 use crate::state::replicated::Replicated;
 use crate::waiting::{Until, Waiting};
 
@@ -85,58 +87,82 @@ impl Applier<'_> {
     /// Applies committed entries in order, as far as the budget allows.
     pub(crate) fn apply_committed(&mut self, budget: &mut Budget) -> Result<(), String> {
         self.committed.is_held = false;
-        while !budget.is_spent() {
-            let in_progress = self.committed.in_progress.take();
-            let resumed = in_progress.is_some();
-            let applying = match in_progress {
-                Some(applying) => applying,
-                None => {
-                    let Some(entry) = self.committed.entries.pop_front() else { break };
-                    let Some(command) = command_of(&entry)? else {
-                        // An entry without a command begins a leader's term, raises the level, or
-                        // is a checkpoint.
-                        self.apply_level(LogPosition::of(&entry), LevelChange::read(&entry.data))?;
-                        budget.spend(0);
-                        self.mark_applied(LogPosition::of(&entry));
-                        continue;
-                    };
-                    if entry.entry_type() == EntryType::EntryConfChange
-                        && self.must_hold_change(entry.index, &command)
-                    {
-                        self.committed.entries.push_front(entry);
-                        self.committed.is_held = true;
-                        break;
-                    }
-                    if self.must_wait(&command.request) {
-                        self.committed.entries.push_front(entry);
-                        budget.exhaust();
-                        break;
-                    }
-                    budget.spend(0);
-                    self.begin(LogPosition::of(&entry), command)
-                }
-            };
-            self.advance(applying, budget)?;
-            if resumed && self.committed.in_progress.is_none() {
+
+        while !budget.is_spent() && !self.committed.is_held {
+            if let Some(applying) = self.committed.in_progress.take() {
+                self.advance(applying, budget)?;
+
                 // End the turn after a long command. A flush can start only between commands, and
                 // another long command would delay it further.
-                budget.exhaust();
+                if self.committed.in_progress.is_none() {
+                    budget.exhaust();
+                }
+                continue;
             }
+
+            let Some(entry) = self.committed.entries.pop_front() else { break };
+            self.apply_entry(entry, budget)?;
         }
         Ok(())
     }
 
-    fn apply_level(&mut self, position: LogPosition, change: LevelChange) -> Result<(), String> {
-        self.state.raise_level(change.level, self.local.config.level)?;
+    /// Applies an entry, or begins to. An entry that has to wait is put back.
+    fn apply_entry(&mut self, entry: Entry, budget: &mut Budget) -> Result<(), String> {
+        let position = LogPosition::of(&entry);
+        let is_conf_change = entry.entry_type() == EntryType::EntryConfChange;
+
+        match LogEntry::parse(&entry)? {
+            // With no level and no origin it changes nothing that is replicated.
+            LogEntry::TermStart => self.apply_level(position, 0, 0, None, budget),
+            LogEntry::Level { level, origin, checkpoint } => {
+                self.apply_level(position, level, origin, checkpoint, budget)
+            }
+            LogEntry::Command(command) => {
+                // No later entry may pass one that waits, so both cases end this turn's applying.
+                if is_conf_change && self.must_hold_change(entry.index, &command) {
+                    self.committed.entries.push_front(entry);
+                    self.committed.is_held = true;
+                    return Ok(());
+                }
+                if self.must_wait(&command.request) {
+                    self.committed.entries.push_front(entry);
+                    budget.exhaust();
+                    return Ok(());
+                }
+
+                // Charge each command a fixed cost, even if it changes no key.
+                budget.spend(0);
+                let applying = self.begin(position, command);
+                self.advance(applying, budget)
+            }
+        }
+    }
+
+    /// Applies an entry that has no command.
+    fn apply_level(
+        &mut self,
+        position: LogPosition,
+        level: u32,
+        origin: u64,
+        checkpoint: Option<Checkpoint>,
+        budget: &mut Budget,
+    ) -> Result<(), String> {
+        self.state.raise_level(level, self.local.config.level)?;
+
+        // The first origin stays, even if a later leader has proposed another one.
         if self.state.origin == 0 {
-            self.state.origin = change.origin;
+            self.state.origin = origin;
         }
         let adopted = self.local.identity.adopt_origin(self.state.origin);
         self.local.outbox.record_raft(adopted.into_iter().collect());
-        if let Some(checkpoint) = change.checkpoint {
+
+        if let Some(checkpoint) = checkpoint {
             let Self { local, state, raft, proposals, comparison, .. } = self;
             Comparer { local, state, raft, proposals, comparison }.begin(position, checkpoint);
         }
+
+        budget.spend(0);
+        self.mark_applied(position);
         Ok(())
     }
 
@@ -208,68 +234,81 @@ impl Applier<'_> {
         compacts && self.watches.watchers.is_matching_large_change()
     }
 
+    /// Begins a command. Most are done at once; [`Self::advance`] continues the others.
     fn begin(&mut self, position: LogPosition, command: Command) -> Applying {
-        let is_expiry = command.is_lease_expiry();
-        let is_disk_alarm = command.is_disk_alarm();
-        let Command {
-            id,
-            request,
-            auth,
-            claim,
-            status_change,
-            wall_ms,
-            is_privileged,
-            enrolled,
-            ..
-        } = command;
+        let Command { id, kind, request, auth, wall_ms, .. } = command;
+        let auth = auth.unwrap_or_default();
+
+        // A renewal may have entered the log between the deadline's check and this revocation.
+        let is_renewed =
+            matches!(kind, Kind::Expiry { lease } if self.state.schedule.deadline(lease) > wall_ms);
+
+        // The work consumes the request, so keep what is needed of it afterwards.
         let purges = match &request {
             Request::Compact(compact) if compact.physical => Some(compact.revision),
             _ => None,
         };
-        let mut revokes = match &request {
-            Request::LeaseRevoke(revoke) => Some(revoke.id),
+        let revokes = match &request {
+            Request::LeaseRevoke(revoke) if !is_renewed => Some(revoke.id),
             _ => None,
         };
-        let Replicated { schedule, store, .. } = self.state;
-        // A renewal may have entered the log between the deadline's check and this revocation.
-        let is_renewed = revokes.take_if(|id| is_expiry && schedule.deadline(*id) > wall_ms);
-        let work = match &request {
-            Request::LeaseKeepAlive(renew) => {
-                Work::Done(Ok(schedule.renew(renew.id, wall_ms.unwrap_or(0), store)))
+
+        let work = match kind {
+            Kind::Write => self.begin_request(&auth, request),
+            Kind::Privileged => self.begin_privileged(request),
+            Kind::Renewal { lease, .. } => {
+                let Replicated { schedule, store, .. } = self.state;
+                Work::Done(Ok(schedule.renew(lease, wall_ms.unwrap_or(0), store)))
             }
-            _ if is_renewed.is_some() => Work::Done(Ok(Response::Nothing)),
-            Request::Alarm(alarm) if is_disk_alarm => {
-                self.state.alarms.raise_for_disk(alarm.member_id);
+            Kind::Expiry { .. } if is_renewed => Work::Done(Ok(Response::Nothing)),
+            Kind::Expiry { .. } => self.begin_allowed(request),
+            Kind::DiskAlarm { member } => {
+                self.state.alarms.raise_for_disk(member);
                 Work::Done(Ok(Response::Nothing))
             }
-            Request::Compact(compact)
-                if is_privileged && compact.revision == store.revision() + 1 =>
-            {
-                store.compact_all();
-                Work::Done(Ok(Response::Nothing))
+            Kind::Login(login) => Work::Done(self.log_in(position.index, &login)),
+            Kind::MemberChange => Work::Done(self.changes().apply_request(id, &auth, &request)),
+            Kind::Enrolment(keys) => Work::internal(self.enrol(keys)),
+            Kind::Claim(claim, status_change) => {
+                Work::internal(self.claim(position.index, claim, status_change))
             }
-            _ if is_privileged => self.begin_allowed(request),
-            Request::Authenticate(login) => Work::Done(self.log_in(position.index, login)),
-            request if request.changes_members() => {
-                Work::Done(self.changes().apply_request(id, &auth.unwrap_or_default(), request))
+            Kind::StatusChange(change) => {
+                Work::internal(self.changes().apply_status_change(change))
             }
-            _ if !enrolled.is_empty() => {
-                enrolled.into_iter().for_each(|member| self.state.members.enrol(member));
-                Work::Done(
-                    self.changes().sync().map(|()| Response::Nothing).map_err(Error::Damaged),
-                )
-            }
-            _ if claim.is_some() || status_change.is_some() => {
-                let claim_result =
-                    claim.map_or(Ok(()), |claim| self.changes().apply_claim(position.index, claim));
-                let status_result =
-                    status_change.map_or(Ok(()), |c| self.changes().apply_status_change(c));
-                let done = claim_result.and(status_result).map(|()| Response::Nothing);
-                Work::Done(done.map_err(Error::Damaged))
-            }
-            _ => self.begin_request(&auth.unwrap_or_default(), request),
         };
         Applying { position, id, purges, revokes, wall_ms, work }
+    }
+
+    fn enrol(&mut self, keys: Vec<MemberKey>) -> Result<(), String> {
+        for key in keys {
+            self.state.members.enrol(key);
+        }
+        self.changes().sync()
+    }
+
+    fn claim(
+        &mut self,
+        index: u64,
+        claim: Claim,
+        status_change: Option<StatusChange>,
+    ) -> Result<(), String> {
+        self.changes().apply_claim(index, claim)?;
+        match status_change {
+            Some(change) => self.changes().apply_status_change(change),
+            None => Ok(()),
+        }
+    }
+
+    fn begin_privileged(&mut self, request: Request) -> Work {
+        // A client may not compact at the next revision. The schedule does so to remove the
+        // tombstones of the newest deletion, too.
+        let store = &mut self.state.store;
+        if matches!(&request, Request::Compact(it) if it.revision == store.revision() + 1) {
+            store.compact_all();
+            return Work::Done(Ok(Response::Nothing));
+        }
+
+        self.begin_allowed(request)
     }
 
     fn begin_request(&mut self, auth: &AuthInfo, request: Request) -> Work {

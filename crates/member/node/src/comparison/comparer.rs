@@ -1,7 +1,6 @@
 //! Asks for checkpoints, hashes the store at them, exchanges the results, and acts on them.
 //! [`crate::comparison`] has the rules.
 
-use api::Message;
 use api::frame::{Fingerprint, PeerBody};
 use api::identity::RaftId;
 use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType};
@@ -17,7 +16,8 @@ use crate::local::Local;
 use crate::local::reachable_leader;
 use crate::proposals::Proposals;
 use crate::space::monitor::propose_alarm;
-use crate::state::level::{Checkpoint, LevelChange, ORIGINS};
+use crate::state::command::LogEntry;
+use crate::state::level::{Checkpoint, ORIGINS};
 use crate::state::replicated::Replicated;
 
 /// The applied index that a member reports to a leader whose log conflicts with its own. The leader
@@ -291,7 +291,7 @@ impl Comparer<'_> {
             return;
         }
         let checkpoint = Some(Checkpoint { is_for_all: is_periodic, raises_alarm: is_periodic });
-        let entry = LevelChange { level: ORIGINS, origin: 0, checkpoint }.encode_to_vec();
+        let entry = LogEntry::Level { level: ORIGINS, origin: 0, checkpoint }.encode();
         if self.raft.admits(entry.len(), false) == Admit::Now && self.raft.propose(entry, false) {
             comparison.proposed = (self.raft.term(), self.raft.last_index());
         }

@@ -118,7 +118,7 @@ pub fn entry(
     }
     let IdentifiedRequest { member, nonce, sequence, request } = read(&entry.data)?;
     let id = RequestId { raft: member, nonce, sequence };
-    entry.data = Command { id, request, ..Command::default() }.encode_to_vec().into();
+    entry.data = Command { id, ..Command::new(request) }.encode().into();
     Ok(entry.encode_to_vec().into())
 }
 

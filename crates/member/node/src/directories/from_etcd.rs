@@ -164,8 +164,8 @@ pub fn anchor_if_unwritten(recovered: &wal::Recovered) -> Option<u64> {
 
 fn is_new_write(payload: &Bytes) -> bool {
     let command = Entry::decode(payload.clone()).ok().and_then(|entry| match entry.entry_type() {
-        EntryType::EntryNormal => Command::decode(&*entry.data).ok(),
-        _ => Command::decode(&*ConfChange::decode(&*entry.data).ok()?.context).ok(),
+        EntryType::EntryNormal => Command::decode(&entry.data).ok(),
+        _ => Command::decode(&ConfChange::decode(&*entry.data).ok()?.context).ok(),
     });
     command.is_some_and(|Command { id, request, .. }| {
         id.raft != RaftId(0) && request.is_change() && !matches!(request, Request::Authenticate(_))
@@ -287,7 +287,7 @@ impl EtcdCluster {
         let encode = |request, auth| {
             // Use member id 0, which no member has, so that none takes the request for its own.
             let id = RequestId { raft: RaftId(0), nonce: 0, sequence: index };
-            Command { id, request, auth: Some(auth), ..Command::default() }.encode_to_vec()
+            Command { id, auth: Some(auth), ..Command::new(request) }.encode()
         };
         let mut entry = Entry { index, term, ..Entry::default() };
         match change {

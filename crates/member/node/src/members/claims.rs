@@ -8,7 +8,7 @@ use api::limits;
 
 use super::reconfigure::Reconfigurer;
 use crate::peers::handshake::longest_absent;
-use crate::state::command::Command;
+use crate::state::command::{Command, Kind};
 use crate::state::membership::Claim;
 
 /// The claims that wait to be proposed, at most one for each directory.
@@ -39,7 +39,7 @@ impl Reconfigurer<'_> {
             let members = &self.state.members;
             let local = self.local;
             if claim.invitation == 0 || members.iter().count() < limits::MEMBERS {
-                self.propose_change(Command { claim: Some(claim), ..Command::default() });
+                self.propose_change(Command::without_request(Kind::Claim(claim, None)));
             } else if let Some(guest) =
                 longest_absent(members, self.rules(), &local.identity, &local.peers)
             {

@@ -11,7 +11,7 @@
 use api::cluster::{MemberPromoteRequest, MemberRemoveRequest};
 use api::identity::RaftId;
 use api::session::Request;
-use api::{Code, Error, Message, Result};
+use api::{Code, Error, Result};
 
 use crate::auth::AuthInfo;
 use crate::clock::Time;
@@ -241,12 +241,12 @@ impl Reconfigurer<'_> {
     /// An internal command, which no client has requested.
     pub(crate) fn own_command(&self, request: Request) -> Command {
         let auth = self.state.users.is_enabled().then(AuthInfo::member);
-        Command { request, auth, ..Command::default() }
+        Command { auth, ..Command::new(request) }
     }
 
     pub(crate) fn propose_change(&mut self, command: Command) {
         if self.raft.may_change_members() {
-            self.raft.propose_change(command.encode_to_vec());
+            self.raft.propose_change(command.encode());
         }
     }
 

@@ -1,13 +1,13 @@
 //! Completes an upgrade: raises the cluster's level once all members run a newer version.
 
-use api::Message;
 use api::identity::ClusterId;
 
 use crate::consensus::admission::Admit;
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::rng::mix_all;
-use crate::state::level::{Checkpoint, LEVEL, LevelChange, ORIGINS};
+use crate::state::command::LogEntry;
+use crate::state::level::{Checkpoint, LEVEL, ORIGINS};
 use crate::state::membership::Rules;
 use crate::state::replicated::Replicated;
 
@@ -31,13 +31,13 @@ pub(crate) fn raise_level(
     if level <= state.level || proposal == *proposed {
         return;
     }
-    let mut change = LevelChange { level, ..LevelChange::default() };
+    let (mut origin, mut checkpoint) = (0, None);
     if state.level < ORIGINS && level >= ORIGINS {
         // The members agree on an origin, and check once that they have come to the same data.
-        change.origin = mix_all(&[local.identity.boot().nonce, raft.term()]).max(1);
-        change.checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: false });
+        origin = mix_all(&[local.identity.boot().nonce, raft.term()]).max(1);
+        checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: false });
     }
-    let command = change.encode_to_vec();
+    let command = LogEntry::Level { level, origin, checkpoint }.encode();
     if raft.admits(command.len(), false) == Admit::Now && raft.propose(command, false) {
         *proposed = proposal;
     }

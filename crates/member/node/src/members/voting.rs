@@ -6,7 +6,7 @@ use api::identity::RaftId;
 use api::member_keys::MemberKey;
 
 use super::reconfigure::Reconfigurer;
-use crate::state::command::Command;
+use crate::state::command::{Command, Kind};
 use crate::state::membership::{ClusterMember, Rules, StatusChange};
 use crate::state::voting::{PeerState, VoteChange, next_change};
 
@@ -26,7 +26,7 @@ impl Reconfigurer<'_> {
         }
         let enrolled = self.keys_to_enrol(rules);
         if !enrolled.is_empty() {
-            return self.propose_change(Command { enrolled, ..Command::default() });
+            return self.propose_change(Command::without_request(Kind::Enrolment(enrolled)));
         }
         let me = self.raft.id();
         let state_of = |member: &ClusterMember| PeerState {
@@ -88,7 +88,7 @@ impl Reconfigurer<'_> {
     }
 
     fn propose_status_change(&mut self, status_change: StatusChange) {
-        self.propose_change(Command { status_change: Some(status_change), ..Command::default() });
+        self.propose_change(Command::without_request(Kind::StatusChange(status_change)));
     }
 
     /// Removes a guest, if this member leads.

@@ -11,10 +11,10 @@ use mvcc::{Budget, HistoryCursor};
 use raft::eraftpb::EntryType;
 
 use super::{Node, Stage};
-use crate::apply::committed::command_of;
 use crate::consensus::raft_node::RaftNode;
 use crate::peers::memory_snapshot::MemorySnapshot;
 use crate::space::holds::is_tight;
+use crate::state::command::{Kind, LogEntry};
 
 /// The state of a member's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -143,12 +143,14 @@ impl Node {
     pub fn change_at(&self, index: u64) -> Option<MemberChange> {
         let entry = self.stage.raft()?.log().entry(index);
         let entry = entry.filter(|entry| entry.entry_type() == EntryType::EntryConfChange)?;
-        let command = command_of(entry).ok()??;
-        Some(match (command.request, command.claim, command.status_change) {
-            (Request::MemberPromote(promote), ..) => MemberChange::Promote(promote.id),
-            (Request::MemberRemove(remove), ..) => MemberChange::Remove(remove.id),
-            (_, Some(claim), _) => MemberChange::Claim(claim.id.0),
-            (.., Some(change)) if !change.is_permanent => MemberChange::Demote(change.id.0),
+        let command = LogEntry::parse(entry).ok()?.into_command()?;
+        Some(match (command.request, command.kind) {
+            (Request::MemberPromote(promote), _) => MemberChange::Promote(promote.id),
+            (Request::MemberRemove(remove), _) => MemberChange::Remove(remove.id),
+            (_, Kind::Claim(claim, _)) => MemberChange::Claim(claim.id.0),
+            (_, Kind::StatusChange(change)) if !change.is_permanent => {
+                MemberChange::Demote(change.id.0)
+            }
             _ => MemberChange::Other,
         })
     }
@@ -236,12 +238,13 @@ impl Node {
         let raft =
             self.stage.raft().filter(|raft| raft.is_leader() && !raft.is_forcing_new_cluster())?;
         let entry = raft.log().entry(index).filter(|entry| entry.term == raft.term())?;
-        let command = command_of(entry).ok()?.filter(|_| index > self.state.applied)?;
+        let command = LogEntry::parse(entry).ok()?.into_command();
+        let command = command.filter(|_| index > self.state.applied)?;
         let mut members = self.state.members.clone();
         let rules = self.local.rules(&self.state);
-        match command.status_change {
-            Some(change) => members.apply_status_change(change),
-            None => drop(members.apply(rules, command.id, &command.request).ok()?),
+        match command.kind {
+            Kind::StatusChange(change) => members.apply_status_change(change),
+            _ => drop(members.apply(rules, command.id, &command.request).ok()?),
         }
         let voters = members.conf().voters;
         let up = self.local.peers.up();

@@ -19,7 +19,7 @@ pub(crate) mod dedup;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use api::{Error, Message, limits};
+use api::{Error, limits};
 
 use crate::clients::caller::Caller;
 use crate::clock::Time;
@@ -120,7 +120,7 @@ impl Proposals {
         let id = self.next_id(me);
         let needs_space = needs_space(&command.request);
         let changes_members = command.request.changes_members();
-        let command = Command { id, ..command }.encode_to_vec();
+        let command = Command { id, ..command }.encode();
         self.bytes += command.len();
         let proposal = Proposal {
             caller,

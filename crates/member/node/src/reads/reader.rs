@@ -182,7 +182,7 @@ impl Reader<'_> {
             }
             (now, renewal) => {
                 let me = self.local.requester(self.raft.id());
-                let command = Command { request: renewal, wall_ms: now, ..Command::default() };
+                let command = Command { wall_ms: now, ..Command::new(renewal) };
                 self.proposals.add(me, caller, command, deadline)
             }
         };

@@ -1,7 +1,6 @@
 //! Proposes what the [schedule](crate::state::schedule) of a sleeping member has due, and
 //! tells whether the member needs ticks.
 
-use api::Message;
 use api::kv::CompactionRequest;
 use api::lease::{LeaseKeepAliveRequest, LeaseRevokeRequest};
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
@@ -77,8 +76,7 @@ impl Running {
     fn propose_due(&mut self, local: &Local, request: Request) {
         let id = self.proposals.next_id(local.requester(self.raft.id()));
         let wall_ms = local.wall_ms();
-        let command = Command { id, request, wall_ms, is_privileged: true, ..Command::default() };
-        let command = command.encode_to_vec();
+        let command = Command { id, wall_ms, ..Command::privileged(request) }.encode();
         if self.raft.admits(command.len(), false) == Admit::Now && self.raft.propose(command, false)
         {
             self.scheduled_index = self.raft.last_index();

@@ -1,7 +1,6 @@
 //! Disarms the NOSPACE alarms that need no operator: this member's own for its disk, and those of
 //! members that cannot disarm theirs. Also tells the host's log when NOSPACE begins and ends.
 
-use api::Message;
 use api::identity::RaftId;
 use api::maintenance::{AlarmAction, AlarmRequest, AlarmType};
 use api::session::Request;
@@ -97,7 +96,7 @@ pub(crate) fn is_outdated(raft: &RaftNode, command: &[u8]) -> bool {
     };
     let raise = Request::Alarm(AlarmRequest { action: AlarmAction::Activate.into(), ..disarm });
     raft.entries_after(index).is_none_or(|entries| {
-        let mut commands = entries.iter().filter_map(|entry| Command::decode(&*entry.data).ok());
+        let mut commands = entries.iter().filter_map(|entry| Command::decode(&entry.data).ok());
         commands.any(|command| command.request == raise && !command.is_disk_alarm())
     })
 }

@@ -162,7 +162,7 @@ impl Disk<'_> {
 }
 
 /// Lets the member `me` propose to raise or disarm an alarm, until the deadline. One that it raises
-/// for its disk is marked as scheduled, by which all members know its cause.
+/// for its disk is privileged, by which all members know its cause.
 pub(crate) fn propose_alarm(
     local: &Local,
     state: &Replicated,
@@ -172,13 +172,13 @@ pub(crate) fn propose_alarm(
     is_for_disk: bool,
     deadline: Time,
 ) {
-    let command = Command {
-        decided_at: (request.action() == AlarmAction::Deactivate).then_some(state.applied),
-        request: request.into(),
-        auth: state.users.is_enabled().then(AuthInfo::member),
-        is_privileged: is_for_disk,
-        ..Command::default()
+    let decided_at = (request.action() == AlarmAction::Deactivate).then_some(state.applied);
+    let auth = state.users.is_enabled().then(AuthInfo::member);
+    let command = match is_for_disk {
+        true => Command::privileged(request.into()),
+        false => Command::new(request.into()),
     };
+    let command = Command { auth, decided_at, ..command };
     let me = local.requester(me);
     // Ignore a full proposal queue: the alarm is proposed again later.
     let _ = proposals.add(me, NO_CALLER, command, deadline);

@@ -58,21 +58,6 @@ pub(crate) fn check_level(agreed: u32, known: u32) -> Result<u32, StartError> {
     }
 }
 
-/// The payload of an entry that raises the level, or that only uses it.
-/// [`Command`](crate::state::command::Command) leaves these protobuf tags unused, so the two
-/// payloads can be told apart.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct LevelChange {
-    #[prost(uint32, tag = "4")]
-    pub(crate) level: u32,
-    /// The id of the history's origin, in the entry by which a cluster reaches [`ORIGINS`].
-    #[prost(fixed64, tag = "9")]
-    pub(crate) origin: u64,
-    /// Set if members [compare](crate::comparison) their data at this entry.
-    #[prost(message, optional, tag = "10")]
-    pub(crate) checkpoint: Option<Checkpoint>,
-}
-
 /// The kind of a comparison of the members' data.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub(crate) struct Checkpoint {
@@ -82,13 +67,6 @@ pub(crate) struct Checkpoint {
     /// Whether a difference raises the alarm CORRUPT.
     #[prost(bool, tag = "2")]
     pub(crate) raises_alarm: bool,
-}
-
-impl LevelChange {
-    /// Decodes a payload. The level is 0 if the payload is a command.
-    pub(crate) fn read(payload: &[u8]) -> Self {
-        Self::decode(payload).unwrap_or_default()
-    }
 }
 
 #[cfg(test)]

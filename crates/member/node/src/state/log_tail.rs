@@ -4,11 +4,10 @@ use api::identity::RaftId;
 use api::kv::RequestOp;
 use api::report::EntryReport;
 use api::session::Request;
-use prost::Message as _;
 use raft::eraftpb::{Entry, EntryType};
 
 use crate::consensus::log::RaftLog;
-use crate::state::command::Command;
+use crate::state::command::{Command, LogEntry};
 
 /// The number of entries in a report.
 const REPORTED_ENTRIES: u64 = 8;
@@ -36,11 +35,12 @@ pub(crate) fn describe(
 fn describe_entry(entry: &Entry, names_keys: bool, guests: &[(RaftId, &str)]) -> String {
     if entry.entry_type() != EntryType::EntryNormal {
         return "members".into();
-    } else if entry.data.is_empty() {
-        return "new leader".into();
     }
-    // Decoding from `Bytes` would save a copy, but compile the decoders of all requests twice.
-    let Command { id, request, .. } = Command::decode(&*entry.data).unwrap_or_default();
+    let Command { id, request, .. } = match LogEntry::parse(entry) {
+        Ok(LogEntry::Command(command)) => command,
+        Ok(LogEntry::TermStart) => return "new leader".into(),
+        Ok(LogEntry::Level { .. }) | Err(_) => return "setup".into(),
+    };
     match operation(&request) {
         (name, Some(key)) if names_keys => {
             let guest = guests.iter().find(|(raft, _)| *raft == id.raft);
@@ -76,8 +76,7 @@ fn operation(request: &Request) -> (&'static str, Option<&[u8]>) {
         | Request::RoleDelete(_)
         | Request::RoleGrantPermission(_)
         | Request::RoleRevokePermission(_) => ("auth", None),
-        request if request.is_change() => ("change", None),
-        _ => ("setup", None),
+        _ => ("change", None),
     }
 }
 
@@ -99,7 +98,7 @@ mod tests {
     #[test]
     fn a_description_has_no_value_and_a_key_only_if_that_is_public() {
         let entry = |request: Request| {
-            let data = Command { request, ..Command::default() }.encode_to_vec().into();
+            let data = Command::new(request).encode().into();
             Entry { data, ..Entry::default() }
         };
         let put = PutRequest { key: "key1".into(), value: "secret".into(), ..<_>::default() };

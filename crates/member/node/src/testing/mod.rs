@@ -27,8 +27,8 @@ use crate::identity::Stored;
 pub use crate::node::view::{LogView, MemberChange, MemberView, RaftView};
 use crate::slot;
 use crate::state::applied_state::AppliedState;
-use crate::state::command::Command;
-use crate::state::level::{Checkpoint, LevelChange};
+use crate::state::command::{Command, Kind, LogEntry};
+use crate::state::level::Checkpoint;
 use crate::state::membership::{Claim, ClusterMember, StatusChange};
 
 /// The kinds of raft's messages, with their names in traces and scripts.
@@ -175,7 +175,7 @@ fn show_entry(entry: &Entry) -> String {
 /// A command as a short text.
 #[must_use]
 pub fn show_command(bytes: &[u8]) -> String {
-    let Ok(command) = read_command(bytes) else { return "not a command".into() };
+    let Ok(command) = Command::decode(bytes) else { return "not a command".into() };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     match command.request {
         Request::Put(put) => format!("put {}={}", text(&put.key), text(&put.value)),
@@ -193,12 +193,14 @@ pub fn show_command(bytes: &[u8]) -> String {
         Request::Follow(part) => format!("follow {} changes", part.rows.len()),
         request if request.changes_members() => "members".into(),
         request if request.is_change() => "users".into(),
-        _ if command.claim.is_some() => "claim".into(),
-        _ if !command.enrolled.is_empty() => format!("{} keys", command.enrolled.len()),
-        _ => match LevelChange::read(bytes) {
-            LevelChange { level: 0, .. } => "not a change".into(),
-            LevelChange { origin: 0, checkpoint: Some(_), .. } => "checkpoint".into(),
-            LevelChange { level, .. } => format!("level {level}"),
+        _ => match (command.kind, LogEntry::decode_level(bytes)) {
+            (Kind::Claim(..), _) => "claim".into(),
+            (Kind::Enrolment(keys), _) => format!("{} keys", keys.len()),
+            (_, Some(LogEntry::Level { origin: 0, checkpoint: Some(_), .. })) => {
+                "checkpoint".into()
+            }
+            (_, Some(LogEntry::Level { level, .. })) => format!("level {level}"),
+            _ => "not a change".into(),
         },
     }
 }
@@ -207,7 +209,7 @@ pub fn show_command(bytes: &[u8]) -> String {
 #[must_use]
 pub fn command(raft: RaftId, nonce: u64, sequence: u64, request: Request) -> Vec<u8> {
     let id = RequestId { raft, nonce, sequence };
-    Command { id, request, ..Command::default() }.encode_to_vec()
+    Command { id, ..Command::new(request) }.encode()
 }
 
 /// A command that puts a key.
@@ -257,7 +259,7 @@ fn change_hard_state(log: &mut Recovered, change: impl FnOnce(&mut HardState)) {
 pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     let entry = Entry { term: 1, index: 2, data: b"\xff".as_slice().into(), ..Entry::default() };
     let hard_state = HardState { term: 1, vote: 2, commit: 3 };
-    let claim = Some(Claim {
+    let claim = Claim {
         id: RaftId(1),
         name: "a".into(),
         incarnation: Incarnation(2),
@@ -265,24 +267,24 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
         peer_urls: vec!["u".into()],
         is_permanent: true,
         ..Claim::default()
-    });
-    let status_change = Some(StatusChange { id: RaftId(1), votes: true, is_permanent: true });
+    };
+    let status_change = StatusChange { id: RaftId(1), votes: true, is_permanent: true };
     let mut samples = vec![
-        ("a level", LevelChange { level: 2, ..<_>::default() }.encode_to_vec()),
-        ("a claim", Command { claim, ..Command::default() }.encode_to_vec()),
-        ("a standing", Command { status_change, ..Command::default() }.encode_to_vec()),
+        ("a level", LogEntry::Level { level: 2, origin: 0, checkpoint: None }.encode()),
+        ("a claim", Command::without_request(Kind::Claim(claim, None)).encode()),
+        ("a standing", Command::without_request(Kind::StatusChange(status_change)).encode()),
         ("an entry", entry.encode_to_vec()),
         ("slot 3, a hard state", hard_state.encode_to_vec()),
         ("the store's note", AppliedState::sample().encode_to_vec()),
     ];
     samples.extend(crate::identity::samples());
-    let scheduled = Command { wall_ms: Some(1), is_privileged: true, ..Command::default() };
+    let scheduled = Command { wall_ms: Some(1), ..Command::privileged(Request::Nothing) };
     let deadline_pairs = [1, 2].map(u64::to_le_bytes).concat().into();
     let schedule = AppliedState { deadline_pairs, mark_revision: 3, mark_ms: 4, ..<_>::default() };
-    samples.push(("a scheduled command", scheduled.encode_to_vec()));
+    samples.push(("a scheduled command", scheduled.encode()));
     samples.push(("a schedule", schedule.encode_to_vec()));
     let checkpoint = Some(Checkpoint { is_for_all: true, raises_alarm: true });
-    samples.push(("a checkpoint", LevelChange { level: 7, origin: 1, checkpoint }.encode_to_vec()));
+    samples.push(("a checkpoint", LogEntry::Level { level: 7, origin: 1, checkpoint }.encode()));
     samples.push(("an origin", AppliedState { origin: 1, ..<_>::default() }.encode_to_vec()));
     let deadline_offsets = vec![1, 0].into();
     let many = AppliedState { deadline_offsets, deadline_base: 2, ..<_>::default() };
@@ -295,7 +297,7 @@ pub fn persisted_samples() -> Vec<(&'static str, Vec<u8>)> {
     samples.push(("a member with a key", member.encode_to_vec()));
     let enrolled = vec![MemberKey { id: RaftId(3), name: "a".into(), key }];
     let roster = Roster { index: 4, members: enrolled.clone() };
-    samples.push(("an enrolment", Command { enrolled, ..Command::default() }.encode_to_vec()));
+    samples.push(("an enrolment", Command::without_request(Kind::Enrolment(enrolled)).encode()));
     samples.push(("slot 7, a roster", roster.encode_to_vec()));
     let mut for_disk = AppliedState::default();
     for_disk.alarms.raise_for_disk(3);
@@ -343,10 +345,6 @@ pub fn show_record(record: &Record, name: &dyn Fn(u64) -> String) -> String {
 /// its number in that boot.
 #[must_use]
 pub fn request_of(entry: &[u8]) -> Option<((u64, u64), Request)> {
-    let command = read_command(entry).ok().filter(|command| command.request.is_change())?;
+    let command = Command::decode(entry).ok().filter(|command| command.request.is_change())?;
     Some(((command.id.nonce, command.id.sequence), command.request))
-}
-
-fn read_command(bytes: &[u8]) -> Result<Command, prost::DecodeError> {
-    prost::Message::decode(bytes)
 }

@@ -1,6 +1,5 @@
 //! The writes that a leader makes by itself when [leases](crate::leases) expire.
 
-use api::Message;
 use api::lease::LeaseRevokeRequest;
 use api::session::Request;
 
@@ -39,7 +38,7 @@ pub(crate) fn revoke_expired(
         let request = Request::LeaseRevoke(LeaseRevokeRequest { id });
         let auth = users.is_enabled().then(AuthInfo::member);
         let next_id = proposals.next_id(me);
-        let command = Command { id: next_id, request, auth, ..<_>::default() }.encode_to_vec();
+        let command = Command { id: next_id, auth, ..Command::new(request) }.encode();
         if raft.admits(command.len(), false) != Admit::Now || !raft.propose(command, false) {
             return;
         }

@@ -6,7 +6,7 @@ use api::identity::RaftId;
 use api::limits::RequestLimits;
 use api::maintenance::AlarmType;
 use api::session::Request;
-use api::{Error, Message, Result, limits};
+use api::{Error, Result, limits};
 use mvcc::check;
 
 use crate::comparison::Comparison;
@@ -23,7 +23,7 @@ use crate::space::alarm::Cause;
 use crate::space::deletions;
 use crate::space::disarm::is_outdated;
 use crate::state::alarms::needs_space;
-use crate::state::command::Command;
+use crate::state::command::{Command, Kind};
 use crate::state::replicated::Replicated;
 use crate::waiting::Waiting;
 
@@ -93,7 +93,8 @@ impl Proposer<'_> {
             self.proposals.take_caller(sequence);
             return Some(0);
         }
-        let takes_reserve = || Command::decode(command).is_ok_and(|command| command.is_privileged);
+        let takes_reserve =
+            || Command::decode(command).is_ok_and(|it| matches!(it.kind, Kind::Privileged));
         let refused = refused && (self.local.policies.has_operator() || !takes_reserve());
         let admits =
             if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };
@@ -169,7 +170,7 @@ impl Proposer<'_> {
         match checked {
             Ok(_) => drop(self.raft.propose_change(command)),
             Err(error) => {
-                let RequestId { nonce, sequence, .. } = Command::decode(&*command).ok()?.id;
+                let RequestId { nonce, sequence, .. } = Command::decode(&command).ok()?.id;
                 self.local.send_to(from, &PeerBody::Declined { term, nonce, sequence, error });
             }
         }
@@ -205,7 +206,7 @@ impl Proposer<'_> {
         if admits == Admit::Now {
             return self.raft.propose(command, needs_space).then_some(bytes);
         }
-        if let Ok(Command { id, .. }) = Command::decode(&*command) {
+        if let Ok(Command { id, .. }) = Command::decode(&command) {
             let RequestId { nonce, sequence, .. } = id;
             self.dedup.refuse(id);
             self.local.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
@@ -316,7 +317,7 @@ impl Proposer<'_> {
             writes.advance(oldest);
         }
         for command in commands {
-            let Ok(Command { id, request, .. }) = Command::decode(*command) else { continue };
+            let Ok(Command { id, request, .. }) = Command::decode(command) else { continue };
             let RequestId { nonce, sequence, .. } = id;
             let status =
                 writes.as_ref().map_or(WriteStatus::Missing, |writes| writes.status(sequence));

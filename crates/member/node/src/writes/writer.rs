@@ -89,13 +89,12 @@ impl Writer<'_> {
             Request::Put(put) if self.local.orders_puts => Some(crate::rng::fingerprint(&put.key)),
             _ => None,
         };
-        let command = Command {
-            request,
-            auth: (auth != AuthInfo::default()).then_some(auth),
-            wall_ms: self.local.wall_ms(),
-            is_privileged: takes_reserve,
-            ..Command::default()
+        let command = match takes_reserve {
+            true => Command::privileged(request),
+            false => Command::new(request),
         };
+        let auth = (auth != AuthInfo::default()).then_some(auth);
+        let command = Command { auth, wall_ms: self.local.wall_ms(), ..command };
         self.proposals.add(me, caller, command, deadline)?;
         if let Some(key) = ordered_key {
             self.proposals.order_last_put(key);
