@@ -7,6 +7,7 @@ use api::identity::RaftId;
 use api::session::Call;
 
 use crate::clients::caller::{Caller, SessionAddress};
+use crate::clients::route::{Route, classify};
 use crate::consensus::raft_node::RaftNode;
 use crate::local::Local;
 use crate::local::reachable_leader;
@@ -14,7 +15,6 @@ use crate::peers::frames::split_into_frames;
 use crate::reads::read_index::Reads;
 use crate::reads::read_index::{Read, ReadRequest};
 use crate::waiting::Waiting;
-use crate::waiting::leader_requests::is_leader_request;
 
 /// The parts that requests for the leader may touch.
 pub(crate) struct LeaderCalls<'a> {
@@ -55,7 +55,7 @@ impl LeaderCalls<'_> {
     /// Queues a member's request as a linearizable read. If that is not possible now, the request
     /// is dropped, and the member retries it.
     fn queue_member_request(&mut self, from: RaftId, Call { id, request, .. }: Call) {
-        if !self.raft.is_leader() || !is_leader_request(&request) {
+        if !self.raft.is_leader() || !matches!(classify(&request), Route::Leader) {
             return;
         }
         let Some(session) = self.local.sessions.number(SessionAddress::member(from, 0)) else {
@@ -63,7 +63,7 @@ impl LeaderCalls<'_> {
         };
         let deadline = self.local.request_deadline();
         let bytes = request.encoded_len();
-        let read_request = ReadRequest::Call(request);
+        let read_request = ReadRequest::Call(Route::Leader, request);
         let caller = Caller { session, id };
         let read = Read { caller, request: read_request, credentials: None, bytes, deadline };
         let _ = self.reads.add(read);

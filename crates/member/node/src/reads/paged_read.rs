@@ -10,6 +10,7 @@ use mvcc::{Budget, HashCursor, HistoryCursor, LeaseKeysCursor, RangeCursor, Stor
 
 use crate::auth::LeaseKeys;
 use crate::clients::caller::Caller;
+use crate::clients::route::Route;
 
 /// The large reads in progress, in the order of their next steps.
 pub(crate) type PagedReads = VecDeque<(Caller, PagedRead)>;
@@ -25,7 +26,7 @@ pub(crate) enum PagedRead {
     /// The keys of a lease.
     Lease(i64, LeaseKeysCursor),
     /// The permission check for the keys of a request's leases, which precedes the request.
-    Check(LeaseKeys, Request),
+    Check(LeaseKeys, Route, Request),
 }
 
 impl PagedRead {
@@ -73,7 +74,7 @@ impl PagedRead {
                 Response::HashKv(response)
             }),
             Self::History(cursor) => cursor.step(store, budget)?.map(Response::HistoryPart),
-            Self::Check(keys, _) => keys.step(store, budget)?.then_some(Response::Nothing),
+            Self::Check(keys, ..) => keys.step(store, budget)?.then_some(Response::Nothing),
             Self::Lease(id, cursor) => cursor.step(store, budget)?.map(|keys| {
                 LeaseTimeToLiveResponse { id: *id, keys, ..LeaseTimeToLiveResponse::default() }
                     .into()

@@ -22,13 +22,14 @@ use api::{Error, limits};
 use litemap::LiteMap;
 
 use crate::clients::caller::{Caller, Origin};
+use crate::clients::route::Route;
 use crate::clock::Time;
 use crate::consensus::request_id::Requester;
 
 /// A request that waits until this member has caught up with the leader.
 pub(crate) enum ReadRequest {
     /// A read, or a request whose authorization failed on possibly stale users and roles.
-    Call(Request),
+    Call(Route, Request),
     /// A watch whose authorization failed on possibly stale users and roles.
     Watch(WatchCreateRequest),
 }
@@ -232,7 +233,10 @@ mod tests {
         let caller = Caller { session: 1, id };
         Read {
             caller,
-            request: ReadRequest::Call(Request::Status(api::maintenance::StatusRequest {})),
+            request: ReadRequest::Call(
+                Route::Status,
+                Request::Status(api::maintenance::StatusRequest {}),
+            ),
             credentials: None,
             bytes,
             deadline: Time::at(deadline),

@@ -8,6 +8,7 @@ use api::{Bytes, Error, Result};
 use mvcc::Budget;
 
 use crate::clients::caller::Caller;
+use crate::clients::route::Route;
 use crate::consensus::raft_node::RaftNode;
 use crate::generations::JobKind;
 use crate::jobs::StoreScheduler;
@@ -23,7 +24,6 @@ use crate::space::{FULL_DISK, Space};
 use crate::state::command::Command;
 use crate::state::replicated::Replicated;
 use crate::waiting::Waiting;
-use crate::waiting::leader_requests::is_leader_request;
 
 /// How long each request for a part of the history postpones purges (the deletion of compacted
 /// revisions from disk).
@@ -143,10 +143,10 @@ impl Reader<'_> {
                     );
                     self.answer(caller, Ok(Response::Range(page)));
                 }
-                (PagedRead::Check(_, request), _) if is_leader_request(&request) => {
+                (PagedRead::Check(_, Route::Leader, request), _) => {
                     self.ask_leader(caller, request, Vec::new());
                 }
-                (PagedRead::Check(_, request), _) => self.read_state(caller, &request, budget),
+                (PagedRead::Check(_, _, request), _) => self.read_state(caller, &request, budget),
                 (_, answer) => self.answer(caller, Ok(answer)),
             },
             Err(error) => self.answer_or_halt(caller, Err(error)),

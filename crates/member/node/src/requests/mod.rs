@@ -12,8 +12,9 @@ use api::{Error, Message, Result, lists};
 use mvcc::{Budget, check};
 
 use self::logins::Authorizer;
-use crate::auth::{AuthInfo, Tokens, has_password};
+use crate::auth::{AuthInfo, Tokens};
 use crate::clients::caller::{ASKED_SESSION, Caller, Origin, SessionAddress};
+use crate::clients::route::{Route, classify};
 use crate::clients::sidecar;
 use crate::clock::Time;
 use crate::comparison::Comparison;
@@ -31,7 +32,6 @@ use crate::reads::reader::Reader;
 use crate::reads::watches::Watches;
 use crate::space::Space;
 use crate::state::replicated::Replicated;
-use crate::waiting::leader_requests::is_leader_request;
 use crate::waiting::{Until, Waiting};
 use crate::writes::passwords::Passwords;
 use crate::writes::writer::Writer;
@@ -73,6 +73,7 @@ impl Frontend<'_> {
     ) -> Result<()> {
         check::request(&request, &self.local.config.limits.requests)?;
         self.state.followed.check(&request)?;
+        let route = classify(&request);
         let waiting_bytes = self.proposals.bytes() + self.reads.bytes();
         if waiting_bytes >= self.local.config.limits.waiting_bytes
             && check::request_bytes(&request) > SMALL_REQUEST_BYTES
@@ -90,7 +91,7 @@ impl Frontend<'_> {
             return Err(Error::PermissionDenied);
         }
         if credentials.as_ref().is_some_and(Credentials::is_probe) {
-            if let Request::Status(_) = request {
+            if let Route::Status = route {
                 self.answer(caller, Ok(Response::Status(self.probe_status())));
                 return Ok(());
             } else if self.state.users.is_enabled() {
@@ -99,9 +100,8 @@ impl Frontend<'_> {
             }
         }
         if self.local.offline.is_some() {
-            let needs_leader =
-                !is_read(&request) && request.is_change() || is_leader_request(&request);
-            self.check_online(credentials.as_ref(), check::is_local(&request) && !needs_leader)?;
+            let is_local = check::is_local(&request) && !route.goes_to_leader();
+            self.check_online(credentials.as_ref(), is_local)?;
         }
         let authorized =
             self.authorizer().authorize(caller.session, credentials.as_ref(), &request);
@@ -109,14 +109,17 @@ impl Frontend<'_> {
             .as_ref()
             .is_ok_and(|auth| auth.member || !self.authorizer().needs_current_users(&request));
         let is_local = is_final && check::is_local(&request);
-        match authorized {
-            Ok(auth) if is_final && !is_read(&request) => return self.serve(caller, request, auth),
-            _ => {}
+        if let Ok(auth) = authorized
+            && is_final
+            && !route.reads_state()
+        {
+            // Only the routes that read the state spend a budget.
+            return self.serve(caller, route, request, auth, &mut Budget::new(0));
         }
         let deadline = self.local.request_deadline();
         let bytes = check::request_bytes(&request) + lists::of_decoded(&request);
-        let read =
-            Read { caller, request: ReadRequest::Call(request), credentials, bytes, deadline };
+        let request = ReadRequest::Call(route, request);
+        let read = Read { caller, request, credentials, bytes, deadline };
         match (is_local, self.local.sessions.origin(caller.session)) {
             (true, Some(origin)) => self.reads.add_ready(origin, read),
             _ => self.reads.add(read),
@@ -134,31 +137,55 @@ impl Frontend<'_> {
         }
     }
 
-    /// Serves an authorized request that needs no read of the store.
-    fn serve(&mut self, caller: Caller, request: Request, auth: AuthInfo) -> Result<()> {
-        if is_leader_request(&request) {
-            self.check_fed(&request)?;
-        }
-        match &request {
-            Request::Status(_) => self.answer(caller, Ok(Response::Status(self.status()))),
-            Request::Defragment(_) => self.defragment(caller),
-            Request::MoveLeader(to) => return self.move_leader(caller, to.target_id),
-            Request::AskMember(ask) => return self.ask_member(caller, ask),
-            Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => {
+    /// Sends an authorized request along its route. A read has waited for its index before.
+    fn serve(
+        &mut self,
+        caller: Caller,
+        route: Route,
+        request: Request,
+        auth: AuthInfo,
+        budget: &mut Budget,
+    ) -> Result<()> {
+        match route {
+            Route::Read => self.read(caller, request, &auth, budget),
+            Route::Login | Route::PasswordWrite => {
+                self.writer().hash_password(caller, request, auth)?;
+            }
+            Route::Write => self.writer().submit_write(caller, request, auth)?,
+            Route::Leader => self.ask_leader(caller, request, &auth)?,
+            Route::Status => self.answer(caller, Ok(Response::Status(self.status()))),
+            Route::Defragment => self.defragment(caller),
+            Route::MoveLeader(target) => self.move_leader(caller, target)?,
+            Route::AskMember(ask) => self.ask_member(caller, &ask)?,
+            Route::Sidecar => {
                 let output = self.local.sidecar.ask(&self.state.followed, caller, request)?;
                 self.local.outbox.push(output);
             }
-            _ if has_password(&request) => {
-                return self.writer().hash_password(caller, request, auth);
+        }
+        Ok(())
+    }
+
+    fn read(&mut self, caller: Caller, request: Request, auth: &AuthInfo, budget: &mut Budget) {
+        // A user may see a lease only with permissions for all of its keys, which may be many.
+        match self.state.users.lease_keys(auth, &request, &self.state.store) {
+            Some(keys) => {
+                let check = PagedRead::Check(keys, Route::Read, request);
+                self.reader().resume_read(caller, check, budget);
             }
-            _ if request.is_change() => return self.writer().submit_write(caller, request, auth),
-            _ => match self.state.users.lease_keys(&auth, &request, &self.state.store) {
-                Some(keys) => {
-                    let mut budget = Budget::new(LEASE_KEYS_AT_ONCE);
-                    self.reader().resume_read(caller, PagedRead::Check(keys, request), &mut budget);
-                }
-                None => self.reader().ask_leader(caller, request, Vec::new()),
-            },
+            None => self.reader().read_state(caller, &request, budget),
+        }
+    }
+
+    fn ask_leader(&mut self, caller: Caller, request: Request, auth: &AuthInfo) -> Result<()> {
+        self.check_fed(&request)?;
+
+        // The leader does not learn who has asked, so this member checks the lease's keys.
+        match self.state.users.lease_keys(auth, &request, &self.state.store) {
+            Some(keys) => {
+                let check = PagedRead::Check(keys, Route::Leader, request);
+                self.reader().resume_read(caller, check, &mut Budget::new(LEASE_KEYS_AT_ONCE));
+            }
+            None => self.reader().ask_leader(caller, request, Vec::new()),
         }
         Ok(())
     }
@@ -267,10 +294,10 @@ impl Frontend<'_> {
                     self.watches.request(self.local, &self.state.store, session, &create.into());
                 }),
             // A refused login counts as healthy, so that refusal must not hide this one.
-            ReadRequest::Call(request) => self
+            ReadRequest::Call(route, request) => self
                 .check_fed(&request)
                 .and_then(|()| self.authorizer().authorize(session, credentials, &request))
-                .and_then(|auth| self.answer_call(caller, request, auth, budget)),
+                .and_then(|auth| self.answer_call(caller, route, request, auth, budget)),
         };
         match result {
             Ok(()) => {}
@@ -282,6 +309,7 @@ impl Frontend<'_> {
     fn answer_call(
         &mut self,
         caller: Caller,
+        route: Route,
         request: Request,
         auth: AuthInfo,
         budget: &mut Budget,
@@ -293,22 +321,12 @@ impl Frontend<'_> {
             self.answer_as_leader(caller, &request);
             return Ok(());
         }
-        if !is_read(&request) {
-            return self.serve(caller, request, auth);
+        if route.reads_state() {
+            // Check again, because an import may have begun while the read has waited.
+            self.state.followed.check(&request)?;
+            self.check_equal(caller, &request)?;
         }
-        // Check again, because an import may have begun while the read has waited.
-        self.state.followed.check(&request)?;
-        self.check_equal(caller, &request)?;
-        if let Request::Authenticate(_) = request {
-            return self.writer().hash_password(caller, request, auth);
-        }
-        match self.state.users.lease_keys(&auth, &request, &self.state.store) {
-            Some(keys) => {
-                self.reader().resume_read(caller, PagedRead::Check(keys, request), budget);
-            }
-            None => self.reader().read_state(caller, &request, budget),
-        }
-        Ok(())
+        self.serve(caller, route, request, auth, budget)
     }
 
     /// Answers a member's request as the leader. Without an answer, the member retries.
@@ -378,19 +396,6 @@ impl Frontend<'_> {
 
     pub(crate) fn answer(&mut self, caller: Caller, result: Result<Response>) {
         self.waiting.answer(self.local, self.state, self.raft, caller, result);
-    }
-}
-
-/// Whether a request reads state, and so waits until this member has applied enough.
-fn is_read(request: &Request) -> bool {
-    match request {
-        Request::Txn(txn) => check::is_read_only(txn),
-        // A login reads the stored password.
-        Request::Authenticate(_) => true,
-        Request::Status(_) | Request::Defragment(_) | Request::MoveLeader(_) => false,
-        Request::AskMember(_) => false,
-        Request::Finish(_) | Request::Verify(_) | Request::ArchiveRange(_) => false,
-        _ => !request.is_change() && !is_leader_request(request),
     }
 }
 

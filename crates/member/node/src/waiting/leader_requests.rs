@@ -131,17 +131,6 @@ impl LeaderRequests {
     }
 }
 
-/// Whether only the leader can answer a request.
-pub(crate) fn is_leader_request(request: &Request) -> bool {
-    match request {
-        Request::LeaseKeepAlive(_) => true,
-        // With `keys` the request is first served as a local read, which then asks the leader for
-        // the TTL alone.
-        Request::LeaseTimeToLive(request) => !request.keys,
-        _ => false,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use api::lease::LeaseKeepAliveRequest;
