@@ -47,10 +47,9 @@ impl AnswerSize {
         self.previous_bytes = self.previous_bytes.saturating_add(previous.map_or(0, bytes));
     }
 
-    /// Drops the answer if it is too large with these reads. Returns whether it has just done so.
-    fn overflows(&mut self, read_bytes: usize) -> bool {
-        let is_too_large = self.previous_bytes.saturating_add(read_bytes) > self.max_bytes;
-        is_too_large && !std::mem::replace(&mut self.is_dropped, true)
+    /// Whether the answer has to be dropped now, because it is too large with these reads.
+    fn overflows(&self, read_bytes: usize) -> bool {
+        !self.is_dropped && self.previous_bytes.saturating_add(read_bytes) > self.max_bytes
     }
 }
 
@@ -106,38 +105,56 @@ impl WriteTxn {
             match self.advance(store, budget) {
                 Ok(None) => return Ok(None),
                 Ok(Some(response)) => {
-                    store.commit();
-                    if let Kind::Revoke(lease, _) = &self.kind {
-                        store.leases.remove(*lease);
-                        store.lease_keys.remove_lease(*lease);
-                    }
-                    if self.answer.is_dropped {
-                        return Err(Error::Other(
-                            Code::ResourceExhausted,
-                            format!(
-                                "kvorum: the write was applied, but this member has no memory for \
-                                 an answer of more than {} bytes; read in parts, with a limit",
-                                self.answer.max_bytes
-                            ),
-                        ));
-                    }
+                    self.commit(store)?;
                     return Ok(Some(response));
                 }
                 Err(error) => self.failed = Some(error),
             }
         }
+
+        // A rollback takes steps, too. The error waits for its end, because the caller then begins
+        // the next write.
         store.roll_back(budget);
-        match self.failed.take_if(|_| store.uncommitted == 0) {
+        if store.uncommitted > 0 {
+            return Ok(None);
+        }
+        match self.failed.take() {
             Some(error) => Err(error),
             None => Ok(None),
         }
+    }
+
+    /// Makes the completed write visible. Fails afterwards if its answer was dropped.
+    fn commit(&self, store: &mut Store) -> Result<()> {
+        store.commit();
+
+        // A lease goes only now, so that readers never see keys without their lease.
+        if let Kind::Revoke(lease, _) = &self.kind {
+            store.leases.remove(*lease);
+            store.lease_keys.remove_lease(*lease);
+        }
+
+        // The limit is this member's own, so the write must stand here as it does on the others.
+        if self.answer.is_dropped {
+            return Err(Error::Other(
+                Code::ResourceExhausted,
+                format!(
+                    "kvorum: the write was applied, but this member has no memory for an answer of \
+                     more than {} bytes; read in parts, with a limit",
+                    self.answer.max_bytes
+                ),
+            ));
+        }
+        Ok(())
     }
 
     fn advance(&mut self, store: &mut Store, budget: &mut Budget) -> Result<Option<Response>> {
         let answer = &mut self.answer;
         let (txn, deletion) = match &mut self.kind {
             Kind::DeleteRange(deletion) => {
-                answer.overflows(0);
+                if answer.overflows(0) {
+                    answer.is_dropped = true;
+                }
                 let response = deletion.advance(store, budget, answer)?;
                 return Ok(response.map(Response::DeleteRange));
             }
@@ -147,10 +164,15 @@ impl WriteTxn {
             }
             Kind::Txn(txn, deletion) => (txn, deletion),
         };
+
         loop {
+            // Without an answer, the rest of the reads would serve nobody.
             if answer.overflows(txn.bytes()) {
+                answer.is_dropped = true;
                 txn.skip_reads();
             }
+
+            // A deletion may take several steps, and later operations have to see all of it.
             if let Some(current) = deletion {
                 let Some(response) = current.advance(store, budget, answer)? else {
                     return Ok(None);
@@ -158,6 +180,7 @@ impl WriteTxn {
                 txn.answer(ResponseOp::DeleteRange(response));
                 *deletion = None;
             }
+
             match txn.advance(store, store.write_revision(), budget)? {
                 Next::Yield => return Ok(None),
                 Next::Put(mut put) => {
@@ -202,6 +225,9 @@ impl Deletion {
         answer: &mut AnswerSize,
     ) -> Result<Option<DeleteRangeResponse>> {
         self.prev_kv &= !answer.is_dropped;
+
+        // Collect the keys first, because the store cannot change while it is iterated. Rows may be
+        // on disk, so they are read only for the answer, or for the leases that count keys.
         let mut deleted = Vec::new();
         let mut rest = None;
         let needs_rows = self.prev_kv || !store.lease_keys.is_empty();
@@ -211,23 +237,33 @@ impl Deletion {
                 rest = Some(self.range.starting_at(key));
                 break;
             }
-            let old =
-                version.filter(|_| needs_rows).map(|version| store.row(version)).transpose()?;
+
+            // A key that is deleted already costs a lookup, too.
+            let Some(version) = version else {
+                budget.spend(0);
+                continue;
+            };
+
+            let old = if needs_rows { Some(store.row(version)?) } else { None };
             budget.spend(old.as_ref().map_or(0, |old| old.value.len()));
-            deleted.extend(version.map(|_| (key, old.as_ref().map_or(0, |old| old.lease))));
-            let old = old.filter(|_| self.prev_kv);
-            answer.add(old.as_ref());
-            self.response.prev_kvs.extend(old);
+            deleted.push((key, old.as_ref().map_or(0, |old| old.lease)));
+            if self.prev_kv {
+                answer.add(old.as_ref());
+                self.response.prev_kvs.extend(old);
+            }
         }
+
         self.response.deleted += i64::try_from(deleted.len()).unwrap_or(i64::MAX);
         for (key, lease) in deleted {
             store.delete_key(key);
             store.lease_keys.move_key(lease, 0);
         }
+
         if let Some(rest) = rest {
             self.range = rest;
             return Ok(None);
         }
+
         // Charge for the deletion itself, in case its range is empty.
         budget.spend(0);
         self.response.header = header(store.write_revision());
@@ -315,6 +351,8 @@ impl Store {
         if needs_old_row && old.is_none() {
             return Err(Error::KeyNotFound);
         }
+
+        // The old row may be on disk, so read it only if the put, its answer or a lease needs it.
         let old_row = match old {
             Some(version) if needs_old_row || request.prev_kv || !self.lease_keys.is_empty() => {
                 Some(self.row(version)?)
@@ -339,6 +377,7 @@ impl Store {
                 row.lease = old.lease;
             }
         }
+
         let version = KeyVersion { at, create: row.create_revision, version: row.version };
         self.lease_keys.move_key(old_row.as_ref().map_or(0, |old| old.lease), row.lease);
         self.change(version, row);
@@ -357,6 +396,8 @@ impl Store {
     fn commit(&mut self) {
         self.revision = self.write_revision();
         self.uncommitted = 0;
+
+        // A lease that ends with its keys goes in the same revision as the last of them.
         for lease in self.lease_keys.commit() {
             self.leases.remove(lease);
             self.ended_leases.push(lease);
@@ -368,7 +409,9 @@ impl Store {
         self.lease_keys.roll_back();
         while self.uncommitted > 0 && !budget.is_spent() {
             // Undo the effect of a creation (version 1) or a deletion (version 0) on the counts.
-            if let Some(row) = self.recent.pop().filter(|row| row.version <= 1) {
+            if let Some(row) = self.recent.pop()
+                && row.version <= 1
+            {
                 self.counts.change(&row.key, is_tombstone(&row), row.mod_revision);
             }
             self.uncommitted -= 1;

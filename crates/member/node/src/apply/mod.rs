@@ -179,25 +179,34 @@ impl Applier<'_> {
                 "raft has accepted a snapshot at {position:?}, but the received one is at {found:?}"
             ));
         }
+
+        // A level never decreases, and a snapshot of old data may have no list of members.
         let level = saved.level.max(self.state.level);
         let members = self.local.members_in(saved.clone());
         let saved = AppliedState { level, members: Some(members), ..saved };
         *self.state = Replicated::new(Some(base), saved, self.local.config.level)
             .map_err(|error| error.to_string())?;
+
+        // A replica that may not serve the new state must not send its events, either.
         if self.state.followed.check_serving().is_err() {
             self.watches.watchers.cancel_all(self.state.store.revision() + 1);
             self.watches.is_due = true;
         }
+
         // Drop all tokens: the entries that the snapshot skips may have invalidated some.
         self.tokens.clear();
+
         // Drop the committed entries that await applying: the snapshot already includes them.
         *self.committed = Committed::default();
         self.comparison.forget_store();
         sync_membership(self.local, self.state, self.raft)?;
+
+        // Fail pending writes with a timeout: it is unknown whether the snapshot includes them.
         for caller in self.proposals.take_sent_callers() {
-            // Fail pending writes with a timeout: it is unknown whether the snapshot includes them.
             self.answer(caller, Err(Error::Timeout));
         }
+
+        // The watches have missed the changes that the snapshot skips.
         self.watches.watchers.changed(&self.state.store).map_err(|error| error.to_string())?;
         self.watches.is_due |= !self.watches.watchers.is_empty();
         Ok(())
@@ -214,6 +223,8 @@ impl Applier<'_> {
             let is_allowed = self.state.users.check(&auth.clone().unwrap_or_default(), request);
             return is_needed && is_allowed.is_ok() && !self.committed.is_removal_confirmed;
         }
+
+        // The commit index usually waits for the next batch, of which there may be none.
         if self.committed.logged_commit < index {
             let (record, commit) = self.raft.record_hard_state();
             self.committed.logged_commit = commit;
@@ -312,17 +323,26 @@ impl Applier<'_> {
     }
 
     fn begin_request(&mut self, auth: &AuthInfo, request: Request) -> Work {
-        let checked = self.state.alarms.check(&request, self.state.level);
-        let checked = checked.and_then(|()| self.state.followed.check(&request));
-        let checked = checked.and_then(|()| self.state.users.check(auth, &request));
-        match (checked, self.state.users.lease_keys(auth, &request, &self.state.store)) {
-            (Err(error), _) => Work::Done(Err(error)),
-            (Ok(()), Some(keys)) => Work::Check(keys, request),
-            (Ok(()), None) => match self.apply_users(auth, &request) {
-                Some(result) => Work::Done(result),
-                None => self.begin_allowed(request),
-            },
+        if let Err(error) = self.check_request(auth, &request) {
+            return Work::Done(Err(error));
         }
+
+        // A lease may have any number of keys, so their permissions are checked in steps.
+        if let Some(keys) = self.state.users.lease_keys(auth, &request, &self.state.store) {
+            return Work::Check(keys, request);
+        }
+
+        match self.apply_users(auth, &request) {
+            Some(result) => Work::Done(result),
+            None => self.begin_allowed(request),
+        }
+    }
+
+    /// Checks a request against the state at its entry, which may have changed since its proposal.
+    fn check_request(&self, auth: &AuthInfo, request: &Request) -> Result<()> {
+        self.state.alarms.check(request, self.state.level)?;
+        self.state.followed.check(request)?;
+        self.state.users.check(auth, request)
     }
 
     fn begin_allowed(&mut self, request: Request) -> Work {
@@ -346,10 +366,13 @@ impl Applier<'_> {
 
     /// Applies a part of the followed cluster's history.
     fn follow(&mut self, part: FollowRequest) -> Result<Response> {
+        // Work on a copy, so that a part which the store refuses leaves `followed` as it was.
         let is_fresh = self.state.store.revision() == Store::new().revision();
         let mut followed = self.state.followed;
         followed.apply_part(&part, is_fresh)?;
         self.state.store.follow(&part)?;
+
+        // Watches end when an import replaces their history, or when the keys are known to differ.
         if followed.is_incomplete() && !self.state.followed.is_incomplete() {
             self.watches.watchers.cancel_all(part.compact_revision);
         }
@@ -357,10 +380,13 @@ impl Applier<'_> {
             self.watches.watchers.cancel_all(self.state.store.revision() + 1);
         }
         self.state.followed = followed;
+
         if part.finished {
             // Leases did not expire while following. Reset their timers to the whole TTL.
             *self.leases = Leases::default();
         }
+
+        // The tokens belong to the users that are replaced.
         if let Some(auth) = part.auth {
             self.state.users = Users::restored(auth).into();
             self.tokens.clear();
@@ -373,6 +399,8 @@ impl Applier<'_> {
     fn apply_users(&mut self, author: &AuthInfo, request: &Request) -> Option<Result<Response>> {
         let before = self.state.users.revision();
         let mut result = self.state.users.apply(request)?;
+
+        // A token must not outlive its user, its password or authentication itself.
         let logged_out = match request {
             Request::UserDelete(delete) => Some(&delete.name),
             Request::UserChangePassword(change) => Some(&change.name),
@@ -389,6 +417,8 @@ impl Applier<'_> {
                 header.revision = self.state.store.revision();
             }
         }
+
+        // The author's own change should not make the author's next requests stale.
         let after = self.state.users.revision();
         if after != before {
             let ends_login = logs_all_out || logged_out == Some(&author.user);
@@ -403,9 +433,12 @@ impl Applier<'_> {
         if !users.is_enabled() {
             return Err(Error::AuthNotEnabled);
         }
+
         // The password may have changed since it was checked.
         let same = |user: &&User| user.password == login.hashed_password;
         users.user(&login.name).filter(same).ok_or(Error::AuthFailed)?;
+
+        // A signed token proves itself. A simple one is known to each member by this entry.
         let token = if let Some(signed) = &self.local.config.logins.signed {
             signed.sign(&login.name, users.revision())?
         } else {
@@ -414,6 +447,7 @@ impl Applier<'_> {
             self.tokens.add(index, token.clone(), &login.name, lifetime);
             token
         };
+
         let mut response = AuthenticateResponse { token, ..AuthenticateResponse::default() };
         response.header.revision = store.revision();
         Ok(response.into())
@@ -422,6 +456,8 @@ impl Applier<'_> {
     /// Continues to apply a command. Once it is done, answers its caller.
     fn advance(&mut self, applying: Applying, budget: &mut Budget) -> Result<(), String> {
         let Applying { position, id, purges, revokes, wall_ms, mut work } = applying;
+
+        // The write begins only once the user is known to be allowed all keys of its leases.
         if let Work::Check(keys, request) = &mut work {
             work = match keys.step(&self.state.store, budget) {
                 Ok(true) => self.begin_allowed(std::mem::take(request)),
@@ -429,6 +465,8 @@ impl Applier<'_> {
                 Err(error) => Work::Done(Err(error)),
             };
         }
+
+        // Work that outlasts the budget is continued in the next turn, before any later entry.
         let result = match &mut work {
             Work::Done(result) => Some(std::mem::replace(result, Ok(Response::Nothing))),
             Work::Write(write) => {
@@ -442,27 +480,42 @@ impl Applier<'_> {
             self.committed.in_progress = Some(applying);
             return Ok(());
         };
+
+        // The other members apply this entry, so a damaged one must not go on without it.
         if let Err(Error::Damaged(damage)) = result {
             return Err(damage);
         }
-        if let (Some(lease), Ok(_)) = (revokes, &result)
-            && self.state.members.revoke_invitations_of_lease(lease)
-        {
-            sync_membership(self.local, self.state, self.raft)?;
+
+        // Invitations end with their lease.
+        if let (Some(lease), Ok(_)) = (revokes, &result) {
+            let had_invitations = self.state.members.revoke_invitations_of_lease(lease);
+            if had_invitations {
+                sync_membership(self.local, self.state, self.raft)?;
+            }
         }
+
+        // The timers and deadlines of leases follow their grants and revocations.
         let counts = &mut self.local.lease_counts;
         counts.granted += u64::from(matches!(result, Ok(Response::LeaseGrant(_))));
         counts.revoked += u64::from(matches!(result, Ok(Response::LeaseRevoke(_))));
         self.leases.applied(self.local.now(), revokes, &result);
         self.state.schedule.applied(wall_ms, revokes, &result, &mut self.state.store);
+
+        // Matching the events with watches is work, too, so it counts against the budget.
         let events = self.watches.watchers.changed(&self.state.store);
-        budget.spend_keys(events.map_err(|error| error.to_string())?);
+        let events = events.map_err(|error| error.to_string())?;
+        budget.spend_keys(events);
+
         // A replica's entry may have canceled the last watches, whose clients must still hear it.
         let may_cancel = matches!(result, Ok(Response::Follow(_)));
         self.watches.is_due |= may_cancel || !self.watches.watchers.is_empty();
-        let caller = self.caller_of(id);
+
+        // Only the member that has received the request answers it.
+        let caller = self.take_caller(id);
         self.mark_applied(position);
         let Some(caller) = caller else { return Ok(()) };
+
+        // A physical compaction is answered only once its revisions are deleted from disk.
         match purges.filter(|revision| result.is_ok() && !self.state.is_purged(*revision)) {
             Some(revision) => {
                 let until = Until::Purged { revision, applied_at: self.local.now() };
@@ -480,8 +533,8 @@ impl Applier<'_> {
         self.raft.applied(position.index);
     }
 
-    /// The caller of a request, if this member has received it since its last start.
-    fn caller_of(&mut self, id: RequestId) -> Option<Caller> {
+    /// Takes the caller of a request, if this member has received it since its last start.
+    fn take_caller(&mut self, id: RequestId) -> Option<Caller> {
         if id.raft != self.raft.id() || id.nonce != self.local.identity.boot().nonce {
             return None;
         }

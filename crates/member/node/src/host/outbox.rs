@@ -108,6 +108,8 @@ impl Outbox {
         if self.barrier <= self.durable {
             return Some(action);
         }
+
+        // The caller may ask again while the disk is slow, but the action is due only once.
         if !self.actions.iter().any(|(_, known)| *known == action) {
             self.actions.push_back((self.barrier, action));
         }
@@ -116,15 +118,14 @@ impl Outbox {
 
     /// Sends a handshake frame, once all identity records are durable.
     pub(crate) fn send_identity(&mut self, link: LinkId, frame: Vec<u8>) {
-        match self.barrier <= self.durable {
-            true => self.send(link, frame),
-            // Hellos are repeated while the disk is slow. One copy is enough.
-            false
-                if self
-                    .held
-                    .iter()
-                    .any(|(_, held_link, held)| *held_link == link && *held == frame) => {}
-            false => self.held.push_back((self.barrier, link, frame)),
+        if self.barrier <= self.durable {
+            return self.send(link, frame);
+        }
+
+        // Hellos are repeated while the disk is slow. One copy is enough.
+        let is_held = self.held.iter().any(|(_, to, held)| *to == link && *held == frame);
+        if !is_held {
+            self.held.push_back((self.barrier, link, frame));
         }
     }
 
@@ -139,6 +140,7 @@ impl Outbox {
         if self.records.is_empty() {
             return;
         }
+
         let records = std::mem::take(&mut self.records);
         self.bytes = 0;
         self.push(Output::Persist(Batch { number: self.next, records }));
@@ -148,12 +150,16 @@ impl Outbox {
     /// Records that all batches up to `number` are durable. Returns the actions that are due now,
     /// in order.
     pub(crate) fn persisted(&mut self, number: u64) -> Vec<OnDurable> {
+        // No report can make a batch durable that the host has not received, or undo a sync.
         self.durable = self.durable.max(number.min(self.next - 1));
         let durable = self.durable;
         debug_assert!(durable < self.next && self.barrier <= self.next);
+
         while let Some((_, link, frame)) = self.held.pop_front_if(|(batch, ..)| *batch <= durable) {
             self.send(link, frame);
         }
+
+        // The actions change other parts of the node, so the caller carries them out.
         let mut due = Vec::new();
         while let Some((_, action)) = self.actions.pop_front_if(|(batch, _)| *batch <= durable) {
             due.push(action);

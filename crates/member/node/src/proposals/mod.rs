@@ -60,7 +60,8 @@ impl Proposal {
 
     /// Stops counting this write among the recent ones.
     fn uncount(&mut self, recent_bytes: &mut usize) {
-        if std::mem::take(&mut self.recent) {
+        if self.recent {
+            self.recent = false;
             *recent_bytes -= self.command.len();
         }
     }
@@ -117,10 +118,13 @@ impl Proposals {
         if self.waiting.len() >= limits::PROPOSALS_IN_FLIGHT || self.bytes >= WAITING_BYTES {
             return Err(Error::TooManyRequests);
         }
+
+        // Only the bytes are kept, so note now what the queues need to know of the request.
         let id = self.next_id(me);
         let needs_space = needs_space(&command.request);
         let changes_members = command.request.changes_members();
         let command = Command { id, ..command }.encode();
+
         self.bytes += command.len();
         let proposal = Proposal {
             caller,
@@ -180,11 +184,14 @@ impl Proposals {
         if !self.needs_dedup || now < self.next_question_at {
             return None;
         }
+
         let (&sequence, write) = self.waiting.iter().find(|(_, it)| it.is_repeatable_in(term))?;
-        (write.sent_at + pause_ms <= now).then(|| {
-            self.next_question_at = now + pause_ms;
-            sequence
-        })
+        if now < write.sent_at + pause_ms {
+            return None;
+        }
+
+        self.next_question_at = now + pause_ms;
+        Some(sequence)
     }
 
     /// Returns copies of the oldest writes that were sent in `term` before `asked_at`, until they
@@ -222,7 +229,13 @@ impl Proposals {
             waiting.get(sequence).is_some_and(|proposal| proposal.sent_in.is_none())
         };
         let queue = &mut self.unsent[usize::from(needs_space)];
-        while queue.pop_front_if(|sequence| !unsent(sequence)).is_some() {}
+
+        // A write that is sent or answered stays in its queue until it reaches the front. That
+        // saves a search for it.
+        while queue.front().is_some_and(|sequence| !unsent(sequence)) {
+            queue.pop_front();
+        }
+
         let &sequence = queue.front()?;
         Some((sequence, &waiting.get(&sequence)?.command))
     }
@@ -236,9 +249,10 @@ impl Proposals {
     ) -> Option<(u64, &[u8])> {
         let (sequence, _) = self.next_unsent(needs_space)?;
         let proposal = self.waiting.get(&sequence)?;
-        let follows_put = |key| self.ordered.range((key, 0)..(key, sequence)).next().is_some();
+
         // Once a leader has applied an entry of its term, all its sent writes are in its own log,
         // where an entry is lost only with all later ones.
+        let follows_put = |key| self.ordered.range((key, 0)..(key, sequence)).next().is_some();
         let may_overtake =
             leads_in != Some(self.term) && proposal.ordered_key.is_some_and(follows_put);
         (!may_overtake).then_some((sequence, &proposal.command))
@@ -263,7 +277,10 @@ impl Proposals {
         let Some(proposal) = self.waiting.get_mut(&sequence) else { return };
         proposal.sent_in = Some(term);
         proposal.sent_at = now;
-        if proposal.needs_space && !std::mem::replace(&mut proposal.recent, true) {
+
+        // The bytes that were sent recently limit how much more is forwarded.
+        if proposal.needs_space && !proposal.recent {
+            proposal.recent = true;
             self.recent.push_back((now, sequence));
             self.recent_bytes += proposal.command.len();
         }
@@ -309,8 +326,11 @@ impl Proposals {
         for (&sequence, proposal) in self.waiting.iter_mut().filter(|(_, p)| is_gone(p.caller)) {
             proposal.is_abandoned = true;
             proposal.repeats_until = None;
-            unsent.extend((proposal.sent_in.is_none() && !sends_once).then_some(sequence));
+            if proposal.sent_in.is_none() && !sends_once {
+                unsent.push(sequence);
+            }
         }
+
         for sequence in unsent {
             self.take_caller(sequence);
         }
@@ -323,16 +343,24 @@ impl Proposals {
             return;
         }
         self.term = term;
+
+        // A lost write counts as unsent again. If its caller has gone, it is dropped instead,
+        // because it could overwrite a newer one.
         let mut abandoned = Vec::new();
         for (&sequence, proposal) in &mut self.waiting {
-            if proposal.sent_in.take_if(|sent| *sent < term).is_some() {
+            if proposal.sent_in.is_some_and(|sent| sent < term) {
+                proposal.sent_in = None;
                 proposal.uncount(&mut self.recent_bytes);
-                abandoned.extend(proposal.is_abandoned.then_some(sequence));
+                if proposal.is_abandoned {
+                    abandoned.push(sequence);
+                }
             }
         }
         for sequence in abandoned {
             self.take_caller(sequence);
         }
+
+        // Build the queues anew, so that the lost writes come before those that arrived later.
         self.unsent = Default::default();
         let unsent = self.waiting.iter().filter(|(_, proposal)| proposal.sent_in.is_none());
         for (&sequence, proposal) in unsent {
@@ -364,9 +392,11 @@ impl Proposals {
         debug_assert_eq!(self.bytes, all().map(bytes).sum::<usize>());
         debug_assert_eq!(self.recent_bytes, all().filter(|it| it.recent).map(bytes).sum::<usize>());
         debug_assert!(all().all(|write| write.sent_in.is_none_or(|term| term >= self.term)));
+
         let ordered = || self.waiting.iter().filter_map(|(at, it)| Some((it.ordered_key?, *at)));
         debug_assert_eq!(ordered().count(), self.ordered.len());
         debug_assert!(ordered().all(|put| self.ordered.contains(&put)));
+
         let is_queued = |(sequence, write): (&u64, &Proposal)| {
             self.unsent[usize::from(write.needs_space)].binary_search(sequence).is_ok()
         };
@@ -376,6 +406,13 @@ impl Proposals {
     fn take_callers(&mut self, is_over: &dyn Fn(&Proposal) -> bool) -> Vec<Caller> {
         let over = self.waiting.iter().filter(|(_, write)| is_over(write));
         let over: Vec<u64> = over.map(|(&sequence, _)| sequence).collect();
-        over.into_iter().filter_map(|sequence| self.take_caller(sequence)).collect()
+
+        let mut callers = Vec::new();
+        for sequence in over {
+            if let Some(caller) = self.take_caller(sequence) {
+                callers.push(caller);
+            }
+        }
+        callers
     }
 }

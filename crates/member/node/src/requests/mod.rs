@@ -7,7 +7,7 @@ pub(crate) mod logins;
 mod status;
 
 use api::session::{Credentials, Request, Response};
-use api::watch::WatchRequest;
+use api::watch::{WatchCreateRequest, WatchRequest};
 use api::{Error, Message, Result, lists};
 use mvcc::{Budget, check};
 
@@ -74,12 +74,15 @@ impl Frontend<'_> {
         check::request(&request, &self.local.config.limits.requests)?;
         self.state.followed.check(&request)?;
         let route = classify(&request);
+
+        // Requests that wait take memory, so refuse large ones while too many bytes wait.
         let waiting_bytes = self.proposals.bytes() + self.reads.bytes();
         if waiting_bytes >= self.local.config.limits.waiting_bytes
             && check::request_bytes(&request) > SMALL_REQUEST_BYTES
         {
             return Err(Error::TooManyRequests);
         }
+
         // Refuse replication requests from remote clients. Only the sidecar makes them, from within
         // this process.
         let is_for_host = match &request {
@@ -90,6 +93,8 @@ impl Frontend<'_> {
         if is_for_host && self.local.sessions.origin(caller.session) != Some(Origin::Host) {
             return Err(Error::PermissionDenied);
         }
+
+        // A health check has no login, so it gets only the part of the status that anybody may see.
         if credentials.as_ref().is_some_and(Credentials::is_probe) {
             if let Route::Status = route {
                 self.answer(caller, Ok(Response::Status(self.probe_status())));
@@ -99,16 +104,20 @@ impl Frontend<'_> {
                 return Err(Error::PermissionDenied);
             }
         }
+
+        // An offline member gives its reason at once, instead of letting the request time out.
         if self.local.offline.is_some() {
             let is_local = check::is_local(&request) && !route.goes_to_leader();
             self.check_online(credentials.as_ref(), is_local)?;
         }
+
+        // A request that is certainly allowed, and reads no state, has nothing to wait for.
         let authorized =
             self.authorizer().authorize(caller.session, credentials.as_ref(), &request);
-        let is_final = authorized
-            .as_ref()
-            .is_ok_and(|auth| auth.member || !self.authorizer().needs_current_users(&request));
-        let is_local = is_final && check::is_local(&request);
+        let is_final = match &authorized {
+            Ok(auth) => auth.member || !self.authorizer().needs_current_users(&request),
+            Err(_) => false,
+        };
         if let Ok(auth) = authorized
             && is_final
             && !route.reads_state()
@@ -116,6 +125,10 @@ impl Frontend<'_> {
             // Only the routes that read the state spend a budget.
             return self.serve(caller, route, request, auth, &mut Budget::new(0));
         }
+
+        // All others wait until this member has caught up with the leader. An allowed read that may
+        // be stale skips that, but still takes turns with the other reads.
+        let is_local = is_final && check::is_local(&request);
         let deadline = self.local.request_deadline();
         let bytes = check::request_bytes(&request) + lists::of_decoded(&request);
         let request = ReadRequest::Call(route, request);
@@ -197,12 +210,16 @@ impl Frontend<'_> {
         request: WatchRequest,
         credentials: Option<Credentials>,
     ) {
+        // A session may be held before it has a watch, so the watchers have to hear of it now.
         if self.local.sessions.is_held(session) {
             self.watches.watchers.hold(session, true);
         }
+
+        // Other requests concern watches that exist, so only a creation needs checks.
         let WatchRequest::Create(create) = request else {
             return self.watches.request(self.local, &self.state.store, session, &request);
         };
+
         let online = self.check_online(credentials.as_ref(), true);
         if let Err(error) = online.and(self.state.followed.check_serving()) {
             return self.refuse_watch(session, &error);
@@ -210,6 +227,8 @@ impl Frontend<'_> {
         if self.authorizer().authorize_watch(session, credentials.as_ref(), &create).is_ok() {
             return self.watches.request(self.local, &self.state.store, session, &create.into());
         }
+
+        // The refusal may come from stale users and roles, so wait like a read and check again.
         let caller = Caller::watch(session);
         let bytes = create.encoded_len();
         let deadline = self.local.request_deadline();
@@ -235,8 +254,10 @@ impl Frontend<'_> {
         if !self.raft.voters().contains(&target) {
             return Err(Error::BadLeaderTransferee);
         }
+
         // Ignore the result: it is false only if the target is this member, which leads already.
         self.raft.transfer_leadership(&[target]);
+
         // raft aborts the transfer after one election timeout. A target that got the message in
         // time may need a second timeout to win.
         let timing = self.local.config.timing;
@@ -259,8 +280,10 @@ impl Frontend<'_> {
     pub(crate) fn answer_reads(&mut self) {
         let sessions = &self.local.sessions;
         self.reads.release_applied(self.state.applied, |session| sessions.origin(session));
+
         let mut budget = Budget::new(self.local.config.limits.read_keys);
         while !budget.is_spent() {
+            // Pass over clients that cannot take an answer now, so that they delay no others.
             let (reads, paged_reads) = (&mut *self.reads, &*self.paged_reads);
             let sessions = &self.local.sessions;
             let paged_count = |origin| {
@@ -270,6 +293,7 @@ impl Frontend<'_> {
             let max = |origin| max_paged_reads(origin, &self.local.config.limits);
             let accepts = |origin| sessions.accepts(origin) && paged_count(origin) < max(origin);
             let Some(read) = reads.take_ready(accepts) else { return };
+
             // Drop the read if its session has ended meanwhile.
             if sessions.origin(read.caller.session).is_some() {
                 // Charge each read a fixed cost, even if it finds no key.
@@ -285,20 +309,14 @@ impl Frontend<'_> {
         let Read { caller, request: read_request, credentials, .. } = read;
         let session = caller.session;
         let credentials = credentials.as_ref();
+
         let result = match read_request {
-            ReadRequest::Watch(create) => self
-                .authorizer()
-                .authorize_watch(session, credentials, &create)
-                .and_then(|()| self.state.followed.check_serving())
-                .map(|()| {
-                    self.watches.request(self.local, &self.state.store, session, &create.into());
-                }),
-            // A refused login counts as healthy, so that refusal must not hide this one.
-            ReadRequest::Call(route, request) => self
-                .check_fed(&request)
-                .and_then(|()| self.authorizer().authorize(session, credentials, &request))
-                .and_then(|auth| self.answer_call(caller, route, request, auth, budget)),
+            ReadRequest::Watch(create) => self.answer_watch(session, create, credentials),
+            ReadRequest::Call(route, request) => {
+                self.answer_call(caller, route, request, credentials, budget)
+            }
         };
+
         match result {
             Ok(()) => {}
             Err(error) if caller.is_watch() => self.refuse_watch(session, &error),
@@ -306,14 +324,31 @@ impl Frontend<'_> {
         }
     }
 
+    fn answer_watch(
+        &mut self,
+        session: u64,
+        create: WatchCreateRequest,
+        credentials: Option<&Credentials>,
+    ) -> Result<()> {
+        self.authorizer().authorize_watch(session, credentials, &create)?;
+        self.state.followed.check_serving()?;
+        self.watches.request(self.local, &self.state.store, session, &create.into());
+        Ok(())
+    }
+
     fn answer_call(
         &mut self,
         caller: Caller,
         route: Route,
         request: Request,
-        auth: AuthInfo,
+        credentials: Option<&Credentials>,
         budget: &mut Budget,
     ) -> Result<()> {
+        // A refused login counts as healthy, so it must not hide that a replica is unfed.
+        self.check_fed(&request)?;
+        let auth = self.authorizer().authorize(caller.session, credentials, &request)?;
+
+        // A member has sent this request for the leader, and a majority has now confirmed the lead.
         if let Some(SessionAddress { origin: Origin::Member(_), id }) =
             self.local.sessions.find(caller.session)
             && id != ASKED_SESSION
@@ -321,11 +356,13 @@ impl Frontend<'_> {
             self.answer_as_leader(caller, &request);
             return Ok(());
         }
+
         if route.reads_state() {
             // Check again, because an import may have begun while the read has waited.
             self.state.followed.check(&request)?;
             self.check_equal(caller, &request)?;
         }
+
         self.serve(caller, route, request, auth, budget)
     }
 

@@ -29,10 +29,13 @@ impl Running {
     /// Handles raft's `Ready`s until there are no more, or the budget of this turn is spent.
     pub(super) fn run_raft(&mut self, local: &mut Local, state: &mut Replicated) {
         self.disk(local, state).update_admission();
+
         let mut budget = Budget::new(local.config.limits.apply_entries);
         if let Err(reason) = self.run_raft_within(local, state, &mut budget) {
             return local.halt(reason);
         }
+
+        // A held entry waits for a sync or a peer, so another turn would not help it.
         let can_apply = !self.committed.is_empty() && !self.committed.is_held;
         self.has_more_entries = self.raft.has_ready() || can_apply;
     }
@@ -45,13 +48,15 @@ impl Running {
     ) -> Result<(), String> {
         loop {
             self.applier(local, state).apply_committed(budget)?;
+
             // When the budget is spent, leave the remaining entries to the next turn. But handle
             // one more `Ready` if it has log records or messages, so that these are not delayed.
             let is_spent = budget.is_spent();
             if is_spent && !self.raft.has_more_than_commits() {
                 return Ok(());
             }
-            if !self.step_raft(local, state)? || is_spent {
+            let had_ready = self.step_raft(local, state)?;
+            if !had_ready || is_spent {
                 return Ok(());
             }
         }
@@ -66,17 +71,22 @@ impl Running {
         if !self.raft.has_ready() {
             return Ok(false);
         }
+
         let Step { mut records, committed, reads, snapshot } =
             self.raft.step_ready(local.outbox.batch());
+
+        // Record the switch to a snapshot's store file in the same batch as the log's reset, so
+        // that a crash cannot separate them.
         if let Some(position) = snapshot {
-            // Record the switch to the snapshot's store file in the same batch as the log's reset,
-            // so that a crash cannot separate them.
-            records.insert(0, self.install_snapshot(local, state, position)?);
+            let switch = self.install_snapshot(local, state, position)?;
+            records.insert(0, switch);
             records.extend(local.identity.adopt_origin(state.origin));
             records.extend(local.identity.set_unchecked(true));
             self.raft.applied(position.index);
         }
         local.outbox.record_raft(records);
+
+        // Reads and entries are only queued here: their work has to fit into the turn's budget.
         for read in reads {
             self.reads.confirm(&read.request_ctx, read.index);
         }
@@ -87,34 +97,43 @@ impl Running {
     /// Sends raft's messages, one frame to each peer. Messages to an unreachable peer are dropped,
     /// because raft retries.
     pub(super) fn send_raft(&mut self, local: &mut Local, state: &Replicated) {
+        // raft's snapshot has no data. It only starts a transfer, which has its own frames.
         let (snapshots, mut messages): (Vec<Message>, Vec<Message>) = self
             .raft
             .take_messages()
             .into_iter()
             .partition(|message| message.msg_type() == MessageType::MsgSnapshot);
+
+        // Spare guests that have caught up get no heartbeats. They ask for one when they need it.
         let is_heartbeat = |message: &Message| message.msg_type() == MessageType::MsgHeartbeat;
         if messages.iter().any(is_heartbeat) {
             let quiet = self.quiet_guests(local, state);
             messages.retain(|message| !is_heartbeat(message) || !quiet.contains(&message.to));
         }
+
+        // A large probe goes without its entries. The follower learns instead how much it lacks.
         let probe_bytes = local.config.limits.fragment_bytes / PROBES_PER_FRAGMENT;
         for probe in messages.iter_mut().filter(|it| self.raft.is_large_probe(it, probe_bytes)) {
             probe.entries.clear();
             let bytes = self.raft.log().bytes_after(probe.index) as u64;
             local.send_to(RaftId(probe.to), &PeerBody::Lag { index: self.raft.commit(), bytes });
         }
+
+        // The messages are sorted by recipient, so each peer's are in one group.
         for group in messages.chunk_by(|a, b| a.to == b.to) {
             let encoded: Vec<Vec<u8>> = group.iter().map(prost::Message::encode_to_vec).collect();
             for bodies in split_into_frames(&encoded) {
                 let to = RaftId(group[0].to);
                 let bytes = bodies.iter().map(|it| it.len()).sum();
-                if !local.admit_or_probe(&state.members, to, bytes) {
+                let is_admitted = local.admit_or_probe(&state.members, to, bytes);
+                if !is_admitted {
                     // Later appends would be rejected.
                     break;
                 }
                 local.send_to(to, &PeerBody::Raft(bodies));
             }
         }
+
         for message in snapshots {
             self.transfers(local, state).offer_snapshot(&message);
         }
@@ -164,12 +183,16 @@ impl Running {
         let base =
             self.snapshots.take().ok_or("raft has accepted a snapshot that was not received")?;
         self.applier(local, state).install(base, position)?;
+
+        // The snapshot is a complete file, so it counts as flushed. What was known of the old file
+        // no longer holds.
         let scheduler = &mut self.scheduler;
         (scheduler.flushed, scheduler.flushed_conf) = (position, state.members.conf());
         scheduler.next = Next::Recorded { batch: local.outbox.batch() };
         scheduler.forget_store();
         self.space.reclaimable = <_>::default();
         self.space.disk.install_snapshot();
+
         local.notify(Notice::ReceivedSnapshot(state.store.bytes()));
         Ok(scheduler.record(Stored { generation: scheduler.next_generation(), anchor: position }))
     }

@@ -48,6 +48,7 @@ impl Proposer<'_> {
         if !self.raft.is_leader() {
             return false;
         }
+
         // Limit the writes of one call by number and by bytes, so that other work is not delayed.
         let mut bytes = 0;
         let mut steps = 0;
@@ -71,28 +72,42 @@ impl Proposer<'_> {
     /// at a time would starve one side.
     fn propose_alternating(&mut self, needs_space: bool) -> Option<usize> {
         let peers_turn = self.proposals.peers_turn;
-        let mut propose = |peers: bool| match peers {
+        if let Some(bytes) = self.propose_next(peers_turn, needs_space) {
+            self.proposals.peers_turn = !peers_turn;
+            return Some(bytes);
+        }
+
+        // The side that could not propose keeps its turn.
+        self.propose_next(!peers_turn, needs_space)
+    }
+
+    fn propose_next(&mut self, is_forwarded: bool, needs_space: bool) -> Option<usize> {
+        match is_forwarded {
             true => self.propose_forwarded(needs_space),
             false => self.propose_own(needs_space),
-        };
-        let Some(bytes) = propose(peers_turn) else { return propose(!peers_turn) };
-        self.proposals.peers_turn = !peers_turn;
-        Some(bytes)
+        }
     }
 
     /// Proposes the next write of this member's own clients. Returns its size, or `None` if there
     /// is none or it has to wait.
     fn propose_own(&mut self, needs_space: bool) -> Option<usize> {
+        // A change of members has its own checks, and its own kind of entry.
         if !needs_space && let Some((sequence, command)) = self.proposals.next_change() {
             return self.propose_own_member_change(sequence, command);
         }
+
         let refused = needs_space && self.refuses_puts();
         let term = self.raft.term();
         let (sequence, command) = self.proposals.next_sendable(needs_space, Some(term))?;
+
+        // No client waits for an outdated end of an alarm, so it is dropped without an answer.
         if !needs_space && is_outdated(self.raft, command) {
             self.proposals.take_caller(sequence);
             return Some(0);
         }
+
+        // A member without an operator lets writes into the quota's reserve pass the alarm. The
+        // command is decoded only then, so that other puts do not pay for it.
         let takes_reserve =
             || Command::decode(command).is_ok_and(|it| matches!(it.kind, Kind::Privileged));
         let refused = refused && (self.local.policies.has_operator() || !takes_reserve());
@@ -111,6 +126,8 @@ impl Proposer<'_> {
             }
             Admit::Now => {}
         }
+
+        // raft gets a copy, because the write is proposed again if its entry is lost.
         let bytes = command.len();
         let command = command.to_vec();
         if !self.raft.propose(command, needs_space) {
@@ -127,10 +144,10 @@ impl Proposer<'_> {
         if !space.disk.is_low() && state.store.room().is_none() {
             return None;
         }
+
         let deadline = deletions::overdue_deadline(local, space);
-        let mut overdue = proposals.unsent_until(deadline);
-        let (sequence, _) = overdue.find(|(_, command)| is_deletion(command))?;
-        drop(overdue);
+        let overdue = proposals.unsent_until(deadline).find(|(_, command)| is_deletion(command));
+        let (sequence, _) = overdue?;
         self.answer_declined(sequence, deletions::too_early());
         Some(0)
     }
@@ -142,8 +159,10 @@ impl Proposer<'_> {
         match self.check_change(&command) {
             Ok(false) => return None,
             Ok(true) => {
-                let term = self.raft.propose_change(command).then(|| self.raft.term())?;
-                self.proposals.sent(sequence, term, self.local.now());
+                if !self.raft.propose_change(command) {
+                    return None;
+                }
+                self.proposals.sent(sequence, self.raft.term(), self.local.now());
             }
             Err(error) => self.answer_declined(sequence, error),
         }
@@ -154,21 +173,29 @@ impl Proposer<'_> {
     /// or `None` if there is none or it has to wait.
     fn propose_forwarded_member_change(&mut self) -> Option<usize> {
         let next = self.raft.admission().next_forwarded(false)?;
+
+        // Drop a change whose client has had a timeout. It would block the writes behind it, and
+        // might take effect hours later.
         if next.change_deadline.is_some_and(|deadline| deadline <= self.local.now()) {
-            // Its client has had a timeout. The change would block the writes behind it, and might
-            // take effect hours later.
-            return self.raft.admission().take_forwarded(false).map(|_| 0);
+            self.raft.admission().take_forwarded(false)?;
+            return Some(0);
         }
+
+        // The change stays in its queue until it can be proposed or refused.
         let command = next.command.clone();
         let checked = self.check_change(&command);
         if checked == Ok(false) {
             return None;
         }
+
         let Forwarded { from, .. } = self.raft.admission().take_forwarded(false)?;
         let term = self.raft.term();
         let bytes = command.len();
         match checked {
-            Ok(_) => drop(self.raft.propose_change(command)),
+            // If raft refuses the change, its client has a timeout.
+            Ok(_) => {
+                self.raft.propose_change(command);
+            }
             Err(error) => {
                 let RequestId { nonce, sequence, .. } = Command::decode(&command).ok()?.id;
                 self.local.send_to(from, &PeerBody::Declined { term, nonce, sequence, error });
@@ -232,11 +259,15 @@ impl Proposer<'_> {
         (term, nonce, sequence): (u64, u64, u64),
         error: Error,
     ) {
+        // A refusal by another leader, or for another boot, proves nothing about this write.
         let is_ours = (self.raft.leader(), self.raft.term()) == (from.0, term)
             && nonce == self.local.identity.boot().nonce
             && self.proposals.is_sent(sequence, term);
+        if !is_ours {
+            return;
+        }
+
         match error {
-            _ if !is_ours => {}
             Error::NoSpace => self.answer_no_space(sequence),
             error => self.answer_declined(sequence, error),
         }
@@ -274,6 +305,8 @@ impl Proposer<'_> {
         if self.raft.is_leader() || leader == 0 || !self.local.peers.up().contains(&leader) {
             return;
         }
+
+        // Writes that need no space go first and without a limit, because they may free some.
         let proposals = &mut self.proposals;
         let mut commands = Vec::new();
         for needs_space in [false, true] {
@@ -285,6 +318,7 @@ impl Proposer<'_> {
                 proposals.sent(sequence, term, self.local.now());
             }
         }
+
         self.forward(RaftId(leader), term, &commands);
     }
 
@@ -309,21 +343,28 @@ impl Proposer<'_> {
             return false;
         }
         self.raft.begin_admission_turn();
+
+        // A peer that may send copies needs a table of its writes. Without one a copy could be
+        // applied twice, so its writes are dropped.
         let mut writes = None;
         if let Some(oldest) = oldest {
-            let boot = self.local.peers.boot_of(from);
-            writes = boot.and_then(|it| self.dedup.open(term, from, it, &self.state.members));
+            let Some(boot) = self.local.peers.boot_of(from) else { return true };
+            writes = self.dedup.open(term, from, boot, &self.state.members);
             let Some(writes) = &mut writes else { return true };
             writes.advance(oldest);
         }
+
         for command in commands {
             let Ok(Command { id, request, .. }) = Command::decode(command) else { continue };
             let RequestId { nonce, sequence, .. } = id;
+
+            // A copy is never queued. If the write was refused, that answer may have been lost.
             let status =
                 writes.as_ref().map_or(WriteStatus::Missing, |writes| writes.status(sequence));
             if status == WriteStatus::Refused {
                 self.local.send_to(from, &PeerBody::NoSpace { term, sequence, nonce });
             }
+
             // Check against the highest configurable limits, because the peer's limits may be above
             // this member's.
             let is_valid =
@@ -331,6 +372,8 @@ impl Proposer<'_> {
             if status != WriteStatus::Missing || !is_valid {
                 continue;
             }
+
+            // A write that a full queue drops stays missing, so that its copy is taken.
             let forwarded = Forwarded {
                 from,
                 command: command.to_vec(),

@@ -135,6 +135,7 @@ impl RaftNode {
         let corrupt = |text: String| StartError::Corrupt(text);
         let last = start.last_index();
         let RaftStart { mut hard_state, anchor, entries, applied } = start;
+
         // The commit index is written late, so the base may include later entries.
         hard_state.commit = hard_state.commit.max(applied);
         if hard_state.commit > last {
@@ -143,10 +144,13 @@ impl RaftNode {
                 "entries up to {committed} are committed, but it ends at {last}"
             )));
         }
+
+        // Sort the ids, so that no output depends on their order in `conf`.
         let mut members = [conf.voters.as_slice(), conf.learners.as_slice()].concat();
         members.sort_unstable();
         let mut voters = conf.voters.clone();
         voters.sort_unstable();
+
         let config = raft::Config {
             id,
             election_tick: timing.election_ticks(),
@@ -159,14 +163,18 @@ impl RaftNode {
             applied,
             ..raft::Config::default()
         };
-        let logger = slog::Logger::root(slog::Discard, slog::o!());
+
+        // A snapshot for a follower is made of the base, so the log has to know its position.
         let mut log = RaftLog::new(hard_state, conf.clone(), anchor, entries);
         if let Ok(term) = raft::Storage::term(&log, applied)
             && applied > 0
         {
             log.set_base(LogPosition { index: applied, term }, conf.clone());
         }
+
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = RawNode::new(&config, log, &logger).map_err(|e| corrupt(e.to_string()))?;
+
         let mut node = Self {
             raw,
             id,
@@ -283,10 +291,14 @@ impl RaftNode {
         if !self.is_leader() && self.durable < self.issued {
             return;
         }
+
         self.pace.extend(&mut self.raw.raft.election_elapsed);
-        if self.raw.tick() && !self.is_leader() {
+        let has_timed_out = self.raw.tick();
+        if has_timed_out && !self.is_leader() {
             self.campaigns += 1;
         }
+
+        // A leader checks its quorum whenever its election timer starts again.
         if !self.is_leader() || self.raw.raft.election_elapsed == 0 {
             self.recent_commit = self.commit();
         }
@@ -309,6 +321,7 @@ impl RaftNode {
         if self.is_leader() || self.is_learner() || self.durable < self.issued {
             return false;
         }
+
         self.campaigns += 1;
         // Ignore the result: raft refuses only while a membership change is pending.
         let _ = self.raw.campaign();
@@ -387,33 +400,39 @@ impl RaftNode {
     pub(crate) fn step(&mut self, sender: u64, bytes: &[u8]) -> Result<(), Rejection> {
         let message = Message::decode(bytes).map_err(|_| Rejection::Invalid("not a message"))?;
         self.guard(sender).check(&message)?;
-        if message.msg_type() == MessageType::MsgRequestVoteResponse && self.has_unsynced() {
+
+        match message.msg_type() {
             // Drop the vote: raft requires that the winner's log is durable. It cannot answer the
             // current request for votes anyway, which is held until the sync.
-            return Ok(());
-        }
-        if message.msg_type() == MessageType::MsgReadIndex && !self.is_leader() {
+            MessageType::MsgRequestVoteResponse if self.has_unsynced() => return Ok(()),
+
             // Drop the request; its sender retries. raft would forward it under the original
             // sender's id, which the leader would reject.
-            return Ok(());
+            MessageType::MsgReadIndex if !self.is_leader() => return Ok(()),
+
+            // Drop entries for which this member has no room now; the leader sends them again.
+            MessageType::MsgAppend if !self.admits_append(bytes.len()) => return Ok(()),
+
+            // raft would drop a read that comes before this leader's first commit of its term.
+            _ if self.is_early_read(&message) => {
+                self.keep_early_read(message);
+                return Ok(());
+            }
+
+            // These two begin the election of a leadership transfer, on its target and on the other
+            // voters. Its term is kept for `awaits_transferee`.
+            MessageType::MsgTimeoutNow => {
+                self.transfer_term = message.term.checked_add(1);
+                self.step_transfer(message);
+                return Ok(());
+            }
+            MessageType::MsgRequestVote if message.context == raft::CAMPAIGN_TRANSFER => {
+                self.transfer_term = Some(message.term);
+            }
+
+            _ => {}
         }
-        if message.msg_type() == MessageType::MsgAppend && !self.admits_append(bytes.len()) {
-            return Ok(());
-        }
-        if self.is_early_read(&message) {
-            self.keep_early_read(message);
-            return Ok(());
-        }
-        if message.msg_type() == MessageType::MsgTimeoutNow {
-            self.transfer_term = message.term.checked_add(1);
-            self.step_transfer(message);
-            return Ok(());
-        }
-        if message.msg_type() == MessageType::MsgRequestVote
-            && message.context == raft::CAMPAIGN_TRANSFER
-        {
-            self.transfer_term = Some(message.term);
-        }
+
         self.record_confirmation(&message);
         self.step_within_limits(message);
         self.reseed_timeout();
@@ -444,6 +463,8 @@ impl RaftNode {
         let mut ready = self.raw.ready();
         let number = ready.number();
         let snapshot = self.reset_log_to_snapshot(&ready);
+
+        // Messages wait for batches, so note which batch has the records, and which the vote.
         let vote_changed = ready.hs().is_some() && ready.must_sync() && self.vote_changed(&ready);
         let records = self.records(&ready, snapshot);
         if !records.is_empty() {
@@ -454,20 +475,26 @@ impl RaftNode {
                 self.vote_batch = batch;
             }
         }
+
+        // The pace extends the timeout if several elections in a row find no leader.
         if self.leader() != 0 {
             self.pace.found_leader();
         } else if vote_changed && self.raw.raft.vote != 0 {
             self.pace.voted();
         }
-        let leader_messages = ready.take_messages();
+
+        // A message that promises nothing about this log may leave once term and vote are durable.
         // On a fast disk, a response that overtakes an acknowledgement only causes another append.
         // A member whose disk is stuck falls silent, or it could keep a leader that cannot commit.
         let is_early = |message: &Message| reveals_only_term(message) && self.pace.is_slow();
+        let leader_messages = ready.take_messages();
         let (early_messages, persisted_messages) =
             ready.take_persisted_messages().into_iter().partition(is_early);
         self.hold(self.vote_batch, early_messages);
         self.hold(self.vote_batch, leader_messages);
         self.hold(self.issued, persisted_messages);
+
+        // raft goes on before the batch is durable. It hears of the sync in `release`.
         let step = Step {
             records,
             committed: ready.take_committed_entries(),
@@ -484,7 +511,9 @@ impl RaftNode {
     pub(crate) fn applied(&mut self, index: u64) {
         self.applied = index;
         self.report_applied();
-        if let Some((_, request)) = self.deferred_transfer.take_if(|(due, _)| *due <= index) {
+
+        let is_due = self.deferred_transfer.as_ref().is_some_and(|(due, _)| *due <= index);
+        if is_due && let Some((_, request)) = self.deferred_transfer.take() {
             self.step_transfer(request);
         }
     }
@@ -502,6 +531,8 @@ impl RaftNode {
         self.pace.synced(batch);
         self.durable = self.durable.max(batch.min(self.issued));
         self.unsynced.persisted(self.durable);
+
+        // The sync may commit this leader's first entry, for which the early reads wait.
         self.release();
         self.reseed_timeout();
         self.step_early_reads();
@@ -531,10 +562,13 @@ impl RaftNode {
             self.hard_state_dirty = true;
         }
         self.limit_inflight();
+
+        // A new commit index alone is not worth a sync. It goes into the next batch.
         if !vote_changed && ready.entries().is_empty() && snapshot.is_none() {
             return Vec::new();
         }
         self.appended_since_tick |= !ready.entries().is_empty();
+
         // After a snapshot, discard the whole log: any later entries are from an earlier leader.
         let reset = snapshot.map(|position| Record::Reset { index: position.index + 1 });
         let entries = ready.entries().iter().map(append_record);
@@ -545,7 +579,11 @@ impl RaftNode {
 
     /// The record of the hard state, if a change of it is not recorded yet.
     pub(crate) fn take_hard_state(&mut self) -> Option<Record> {
-        self.hard_state_dirty.then(|| self.record_hard_state().0)
+        if !self.hard_state_dirty {
+            return None;
+        }
+        let (record, _) = self.record_hard_state();
+        Some(record)
     }
 
     /// The record of the hard state, and the commit index in it.
@@ -560,10 +598,11 @@ impl RaftNode {
     /// this member serve all entries that it has applied, even after a restart without a quorum.
     /// Nothing waits for this write, but on a slow disk it would delay the next one.
     pub(crate) fn take_idle_commit(&mut self) -> Option<Record> {
-        match std::mem::take(&mut self.appended_since_tick) || !self.pace.is_idle() {
-            true => None,
-            false => self.take_hard_state(),
+        let has_appended = std::mem::take(&mut self.appended_since_tick);
+        if has_appended || !self.pace.is_idle() {
+            return None;
         }
+        self.take_hard_state()
     }
 
     fn hold(&mut self, batch: u64, messages: Vec<Message>) {
@@ -578,6 +617,8 @@ impl RaftNode {
     fn release(&mut self) {
         debug_assert!(self.durable <= self.issued && self.readies.iter().is_sorted());
         let durable = self.durable;
+
+        // raft needs only the number of the last durable `Ready`, which stands for all before it.
         let mut confirmed = None;
         while let Some((_, number)) = self.readies.pop_front_if(|(batch, _)| *batch <= durable) {
             confirmed = Some(number);
@@ -586,6 +627,8 @@ impl RaftNode {
             self.raw.on_persist_ready(number);
             self.report_applied();
         }
+
+        // The held messages are not sorted by batch, so all of them have to be looked at.
         let mut kept = VecDeque::new();
         for (batch, messages) in self.held.drain(..) {
             match batch <= durable {
