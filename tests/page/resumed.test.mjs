@@ -1,6 +1,7 @@
 // A wipe or a restore whose page returns from the back-forward cache must not take what another page
 // has stored meanwhile. Chromium caches no page that holds a lock, so these tests imitate WebKit.
 
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
 import { scene } from '../lib/scene.mjs';
@@ -11,28 +12,47 @@ const IMITATED = { long: true, chromium: 'imitates the back-forward cache of Web
 const press = (tab, name) => tab.page.getByRole('button', { name, exact: true }).click();
 
 /**
- * Makes a page enter the cache after its next call of `method` for the entry `name`. Its locks are
- * released, and the call returns only at `comeBack()`.
+ * Makes a page enter the cache when it has next opened a directory, and with `afterMove` not before it
+ * has moved a file. Its locks are released, and it goes on only at `comeBack()`.
  */
-function cacheAfter([type, method, name]) {
+function cacheSoon({ afterMove }) {
   const send = (event) => dispatchEvent(new PageTransitionEvent(event, { persisted: true }));
-  const { prototype } = globalThis[type];
-  const original = prototype[method];
-  prototype[method] = async function entersCache(...given) {
-    const isChosen = given.includes(name);
-    const result = await original.apply(this, given);
-    if (!isChosen) return result;
-    prototype[method] = original;
+  const [files, directories] = [
+    FileSystemFileHandle.prototype,
+    FileSystemDirectoryHandle.prototype,
+  ];
+  const [{ move }, { getDirectoryHandle }] = [files, directories];
+  let isDue = !afterMove;
+  files.move = function notesMove(...to) {
+    isDue = true;
+    return move.apply(this, to);
+  };
+  directories.getDirectoryHandle = async function entersCache(...given) {
+    const directory = await getDirectoryHandle.apply(this, given);
+    if (!isDue) return directory;
+    directories.getDirectoryHandle = getDirectoryHandle;
     send('pagehide');
     for (const release of globalThis.releases) release();
     await new Promise((resume) => {
       globalThis.comeBack = () => (send('pageshow'), resume());
     });
-    return result;
+    return directory;
   };
 }
 
-/** Lets `cacheAfter` release the locks that the page takes from now on. */
+/** The members whose directories belong to a cluster. */
+async function formedMembers() {
+  let home = await navigator.storage.getDirectory();
+  for (const name of ['kvorum', 'default']) home = await home.getDirectoryHandle(name);
+  const members = [];
+  for await (const member of home.values()) {
+    const names = await Array.fromAsync(member.keys());
+    if (names.some((name) => name.startsWith('cluster-'))) members.push(member.name);
+  }
+  return members.sort();
+}
+
+/** Lets `cacheSoon` release the locks that the page takes from now on. */
 function noteLocks() {
   const request = navigator.locks.request.bind(navigator.locks);
   globalThis.releases = [];
@@ -49,7 +69,9 @@ async function storeAndReturn(browser, hub, first) {
   await until('a put', async () => (await hub.etcdctl.try(['put', 'state', 'next'])).code === 0);
   await next.page.close();
   await first.page.evaluate(() => globalThis.comeBack());
-  await until('the error', () => first.page.getByText(/the page was left/).count());
+  await first.says('dialog [role=alert]', /./);
+  assert.deepEqual(await first.page.evaluate(formedMembers), ['1', '2', '3']);
+  await first.says('dialog [role=alert]', /the page was left/i);
   await first.page.reload();
   await first.row('state', 'next');
 }
@@ -64,8 +86,7 @@ scene(
     await tab.section('Data');
     await tab.page.evaluate(noteLocks);
     await press(tab, 'Wipe');
-    const step = ['FileSystemDirectoryHandle', 'getDirectoryHandle', 'kvorum'];
-    await tab.page.evaluate(cacheAfter, step);
+    await tab.page.evaluate(cacheSoon, { afterMove: false });
     await press(tab, 'Wipe it');
     await storeAndReturn(browser, hub, tab);
   },
@@ -85,8 +106,7 @@ scene(
     await tab.page.evaluate(noteLocks);
     await tab.page.getByLabel('File to restore').setInputFiles(file);
     await tab.says('[data-field=prepared]', /^It has 1 key/);
-    const step = ['FileSystemDirectoryHandle', 'getDirectoryHandle', 'old'];
-    await tab.page.evaluate(cacheAfter, step);
+    await tab.page.evaluate(cacheSoon, { afterMove: true });
     await press(tab, 'Restore it');
     await storeAndReturn(browser, hub, tab);
   },
