@@ -60,7 +60,8 @@ extern "C" {
     #[wasm_bindgen(method)]
     pub(crate) fn left(this: &Host);
 
-    /// Reports that the member cannot continue, and the reason.
+    /// Reports that the member cannot continue, and the reason. `kind` is the name of an
+    /// [`api::ErrorKind`], or `undefined`.
     #[wasm_bindgen(method)]
-    pub(crate) fn halted(this: &Host, reason: String);
+    pub(crate) fn halted(this: &Host, reason: String, kind: JsValue);
 }

@@ -2,11 +2,11 @@
 
 use std::collections::VecDeque;
 
-use api::Message;
 use api::limits::RequestLimits;
 use api::report::MemberReport;
 use api::session::{ClientMessage, Request};
 use api::sidecar::{FromSidecar, SidecarTasks};
+use api::{Message, Reason};
 use callers::Callers;
 use kvorum_disk::Disk;
 use node::{Hashing, Input, LinkId, LinkKind, Node, Output, Retention};
@@ -416,7 +416,7 @@ impl Member {
                 Output::Peers { .. } => {}
                 Output::Formed(cluster) => self.host.formed(cluster.0),
                 Output::Left => self.host.left(),
-                Output::Halt(reason) => self.host.halted(reason),
+                Output::Halt(reason) => self.halt(reason),
                 Output::Close { link, code, reason } => {
                     self.host.close_link(link, code as u16, &reason);
                 }
@@ -481,7 +481,12 @@ impl Member {
 
     /// Stops the member after a failed write, before it sends anything that depends on it.
     fn fail(&mut self, reason: &str) {
-        self.host.halted(reason.into());
+        self.halt(reason.into());
+    }
+
+    fn halt(&self, Reason { kind, text }: Reason) {
+        let kind = serde_wasm_bindgen::to_value(&kind).expect("a kind is serializable");
+        self.host.halted(text, kind);
     }
 }
 

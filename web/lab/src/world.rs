@@ -312,7 +312,7 @@ impl World {
             report::Role::Candidate => (Role::Candidate, None),
             report::Role::Follower | report::Role::Waiting { .. } => (Role::Follower, None),
             report::Role::Refused(reason) | report::Role::Halted(reason) => {
-                (Role::Follower, Some(reason))
+                (Role::Follower, Some(reason.text))
             }
         };
         let lifecycle = match (&reason, self.cluster.is_frozen(name)) {

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use api::Reason;
 use api::identity::ClusterId;
 use api::report::{MemberReport, MessageKind};
 use js_sys::{Array, Map, Uint8Array};
@@ -84,7 +85,7 @@ pub(crate) enum FromWorker {
     RecordedMessages(Vec<(String, String, MessageKind, f64)>),
     Left,
     Paused,
-    Halted(String),
+    Halted(Reason),
     Failed {
         reason: String,
         retry: bool,
@@ -264,7 +265,10 @@ fn decode(data: &JsValue) -> Option<FromWorker> {
         ),
         "left" => FromWorker::Left,
         "paused" => FromWorker::Paused,
-        "halted" => FromWorker::Halted(reason()),
+        "halted" => {
+            let kind = serde_wasm_bindgen::from_value(js::get(data, "kind")).unwrap_or(None);
+            FromWorker::Halted(Reason { kind, text: reason() })
+        }
         "failed" => {
             FromWorker::Failed { reason: reason(), retry: js::get(data, "restart").is_truthy() }
         }

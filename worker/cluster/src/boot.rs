@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use api::Reason;
 use api::report::MemberReport;
 use api::session::{Answer, ClientMessage, ServerMessage};
 use callers::Leaderless;
@@ -112,7 +113,7 @@ impl Boot {
         arrived: Vec<LinkEvent>,
         links: &mut Links,
         out: &mut Outputs,
-    ) -> Result<(), String> {
+    ) -> Result<(), Reason> {
         self.handle(now, Input::Tick);
         for event in &arrived {
             let input = match *event {
@@ -165,7 +166,7 @@ impl Boot {
     }
 
     /// Carries out the outputs of the node, and syncs its log.
-    fn drain(&mut self, now: Time, links: &mut Links) -> Result<(), String> {
+    fn drain(&mut self, now: Time, links: &mut Links) -> Result<(), Reason> {
         let mut has_batch = false;
         while let Some(output) = self.node.poll() {
             match output {

@@ -134,9 +134,9 @@ impl World {
         let arrived = self.links.take(now, index, &self.faults.lock().network);
         if let Err(reason) = boot.turn(now, arrived, &mut self.links, out) {
             self.crash(now, index, out);
-            self.members[index].halt = Some(match api::ErrorKind::of(&reason) {
-                Some(kind) if kind.is_removal() => View::Removed,
-                _ => {
+            self.members[index].halt = Some(match reason.is_removal() {
+                true => View::Removed,
+                false => {
                     View::Stopped(format!("{} has stopped by itself: {reason}", member_name(index)))
                 }
             });

@@ -68,7 +68,7 @@ const DENIED = 'etcdserver: permission denied: ';
 export const REMOVALS = ['MemberRemoved', 'RemovedAfterRollback', 'RemovalUnverified'];
 
 /**
- * The kind of an error that has come over a connection, or of the reason of a halt.
+ * The kind of an error that has come over a connection, or of a failure to start.
  *
  * @param {unknown} text
  * @param {number} [code]

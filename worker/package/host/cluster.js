@@ -145,7 +145,7 @@ export class Cluster {
         this.#members.splice(this.#members.indexOf(member), 1);
         this.#lose(member);
         member.end();
-        if (this.#members.length === 0) this.onended?.(message.reason);
+        if (this.#members.length === 0) this.onended?.(message.reason, message.kind);
         else if (!message.isExpected) console.warn(`kvorum: a member has stopped by itself, and the others go on: ${message.reason}`);
         break;
     }

@@ -6,9 +6,11 @@ import { REAL_TIME } from '../client/time.js';
 import { CloseCode } from '../generated/constants.js';
 import { ContactState } from './contact-state.js';
 
-/** @import { JoinProgress } from '../index.js' */
+/** @import { ErrorKind, JoinProgress } from '../index.js' */
 /** @import { Report } from './contact-state.js' */
 /** @import { Host } from './host.js' */
+
+/** @typedef {{ kind: ErrorKind | null, text: string }} Reason as in the report of a member */
 
 /**
  * @typedef {object} Status
@@ -21,7 +23,7 @@ import { ContactState } from './contact-state.js';
  * @property {boolean} isLoaded whether the member has applied all that its files have committed
  * @property {boolean} isHopeless a start has waited long enough
  * @property {boolean} isUninvited the relay lets the member in only with an invitation
- * @property {string} [refusal] why the cluster refuses the member
+ * @property {Reason} [refusal] why the cluster refuses the member
  */
 
 const TICK_MS = 1000;

@@ -1,18 +1,21 @@
 // The errors of a guest, and the groups of error kinds by which it decides whether to join again.
 
 import { OFFLINE } from '../client/copy.js';
-import { REMOVALS, isKind, kindOfText } from '../client/error-kinds.js';
+import { REMOVALS, isKind, isRemovalKind } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { errorOfEnded } from './starts.js';
 
+/** @import { ErrorKind } from '../index.js' */
+/** @import { Reason } from './contact.js' */
+
 export const UNINVITED = 'kvorum: this member needs an invitation';
-export const REMOVED =
+const REMOVED =
   'kvorum: the member has been permanently removed from the cluster. To join as a new member, open it with a new invitation, or with an empty directory';
-export const REMOVED_WITH_COPY =
+const REMOVED_WITH_COPY =
   "kvorum: the member has been permanently removed from the cluster. That cluster was forced from one member's data or rolled back, so this directory may have newer changes. To join as a new member, delete the directory or choose another one";
 const REMOVED_UNVERIFIED =
   'kvorum: the member has been permanently removed from the cluster. That cluster cannot show that it has all changes of the member, whose copy is therefore kept. To join as a new member, open it with a new invitation';
-/** @type {Record<string, string | undefined>} */
+/** @type {Record<string, string>} */
 const REMOVAL_TEXTS = {
   MemberRemoved: REMOVED,
   RemovedAfterRollback: REMOVED_WITH_COPY,
@@ -37,22 +40,27 @@ export const isUninvited = (error) => isKind(error, 'InvitationNeeded');
 export const isRefusal = (error) =>
   isKind(error, 'JoinRefused', 'NameTaken', 'InvitationExpired', 'ClusterReplaced');
 
+/** @param {ErrorKind} kind one of the removals */
+export const removalError = (kind) => new EtcdError(Code.Aborted, REMOVAL_TEXTS[kind], { kind });
+
 /**
  * Converts the reason why a member has ended into an error.
  *
  * @param {string} reason
+ * @param {ErrorKind} [kind]
  */
-export const endError = (reason) => errorOfEnded(REMOVAL_TEXTS[kindOfText(reason) ?? ''] ?? reason);
+export const endError = (reason, kind) =>
+  kind && isRemovalKind(kind) ? removalError(kind) : errorOfEnded(reason);
 
 /**
  * The error for a refusal. It never lets a copy go, because it may be a relay's.
  *
- * @param {string} reason
+ * @param {Reason} reason
  */
 export function refusalError(reason) {
-  const kind = kindOfText(reason);
+  const kind = reason.kind ?? 'JoinRefused';
+  if (isRemovalKind(kind)) return removalError('RemovalUnverified');
   const advice = kind === 'ClusterReplaced' ? '. In a page, deleteDirectory lets it join anew' : '';
-  const text = `kvorum: this member is refused: ${reason}${advice}`;
-  const error = new EtcdError(Code.Aborted, text);
-  return isRemoval(error) ? errorOfEnded(REMOVED_UNVERIFIED) : error;
+  const text = `kvorum: this member is refused: ${reason.text}${advice}`;
+  return new EtcdError(Code.Aborted, text, { kind });
 }

@@ -18,8 +18,6 @@ import { ContactStreams } from './contact-streams.js';
 import { Gate } from './gate.js';
 import { GuestDirectory, labelled } from './guest-directory.js';
 import {
-  REMOVED,
-  REMOVED_WITH_COPY,
   TIMED_OUT,
   UNINVITED,
   awayError,
@@ -30,16 +28,16 @@ import {
   isUninvited,
   otherUserError,
   refusalError,
+  removalError,
 } from './guest-errors.js';
 import { FIRST_PAUSE_MS, LAST_PAUSE_MS, invitationOf } from './guest-invitation.js';
 import { contactOf, gatePositionOf, isInTouch, isTurnedAway } from './guest-phase.js';
 import { untilServed } from './joining.js';
 import { LEAVE } from './leave.js';
-import { errorOfEnded } from './starts.js';
 import { onWake } from './wake-events.js';
 
 /** @import { Transport } from '../client/transport.js' */
-/** @import { JoinOptions, OpenOptions } from '../index.js' */
+/** @import { ErrorKind, JoinOptions, OpenOptions } from '../index.js' */
 /** @import { Cluster } from './cluster.js' */
 /** @import { Status } from './contact.js' */
 /** @import { Address, Files } from './guest-directory.js' */
@@ -277,7 +275,7 @@ export class Guest {
       if (!isRemoval(error) || !this.#mayRejoinAfter(error)) throw error;
       if (isKind(error, 'RemovalUnverified') && !(await this.#canReturn())) throw error;
     }
-    if (!(await this.#canReturn())) throw errorOfEnded(REMOVED);
+    if (!(await this.#canReturn())) throw removalError('MemberRemoved');
     await this.#directory?.wipe();
     return this.#run(address, joining);
   }
@@ -316,7 +314,7 @@ export class Guest {
    * @param {T} error
    */
   #withEarlierRemovals(error) {
-    return isRemoval(error) && this.#hasNewerChanges ? errorOfEnded(REMOVED_WITH_COPY) : error;
+    return isRemoval(error) && this.#hasNewerChanges ? removalError('RemovedAfterRollback') : error;
   }
 
   /**
@@ -403,7 +401,8 @@ export class Guest {
      * a full disk.
      */
     const recordCopy = () => this.#directory?.recordCopy(address).catch(() => {});
-    cluster.onended = (/** @type {string} */ reason) => fail(endError(reason));
+    cluster.onended = (/** @type {string} */ reason, /** @type {ErrorKind=} */ kind) =>
+      fail(endError(reason, kind));
     cluster.oncontact = (/** @type {Status} */ status) => {
       const hasConnected = isInTouch(status) && !isInTouch(this.#status);
       // Fail the calls in flight. The sent writes of an interactive guest would otherwise wait for

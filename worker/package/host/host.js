@@ -823,7 +823,7 @@ export class Host {
       wantSync: () => this.#want('sync'),
       wantWork: () => this.#want('work'),
       left: () => queueMicrotask(() => this.#tell({ type: 'left' })),
-      halted: (reason) => queueMicrotask(() => this.#tell({ type: 'halted', reason })),
+      halted: (reason, kind) => queueMicrotask(() => this.#tell({ type: 'halted', reason, kind })),
     };
   }
 }

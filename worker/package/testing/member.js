@@ -3,7 +3,7 @@
 //
 //   clients ──► Line ──► Interceptor ──► Host ──► MemoryFiles
 
-import { isRemovalKind, kindOfText } from '../client/error-kinds.js';
+import { isRemovalKind } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { Host } from '../host/host.js';
 import { endHost, startHost } from '../host/lifecycle.js';
@@ -146,8 +146,9 @@ export class Member {
    * Ends the member as a power failure does.
    *
    * @param {string} [reason] if it has stopped by itself
+   * @param {Message['kind']} [kind] that of the reason
    */
-  crash(reason) {
+  crash(reason, kind) {
     const { boot } = this;
     for (const server of this.#servers.values()) server.close();
     this.#servers.clear();
@@ -158,7 +159,7 @@ export class Member {
     // Take the synced files first, because freeing the member closes its store in good order.
     this.#files = new MemoryFiles(this.#files.synced());
     endHost(boot.host);
-    this.#shared.rules.stop(this.#index, isRemovalKind(kindOfText(reason)), reason);
+    this.#shared.rules.stop(this.#index, isRemovalKind(kind), reason);
     boot.interceptor.end();
     this.#shared.changed();
     this.#shared.answered();
@@ -217,7 +218,7 @@ export class Member {
   }
 
   /** @param {Message} message */
-  #onMessage({ type, report, session, body, reason }) {
+  #onMessage({ type, report, session, body, reason, kind }) {
     if (type === 'server') {
       this.boot?.interceptor.reply(session, body);
     } else if (type === 'report') {
@@ -226,8 +227,8 @@ export class Member {
       if (!rules.report(clock.now(), this.#index, report)) return;
       this.boot?.interceptor.flush();
       this.#shared.changed();
-    } else if (isRemovalKind(kindOfText(reason))) {
-      this.crash(reason);
+    } else if (isRemovalKind(kind)) {
+      this.crash(reason, kind);
     } else if (reason) {
       // The clients would move to another member, and the test would not notice.
       console.warn(`kvorum: ${this.name} has stopped by itself: ${reason}`);

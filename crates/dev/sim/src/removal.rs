@@ -219,7 +219,8 @@ impl Run {
             }
             if story == Story::Slandered && self.cluster.report(GUEST).is_some() {
                 let reason = "the member has been permanently removed from the cluster".into();
-                let frame = Frame::Refused { code: CloseCode::Foreign, reason }.encode();
+                let (code, kind) = (CloseCode::Foreign, Some(ErrorKind::MemberRemoved));
+                let frame = Frame::Refused { code, reason, kind }.encode();
                 self.cluster.send_from_hub(conn, &frame.into());
                 break;
             }
@@ -328,7 +329,7 @@ impl Run {
 /// Decides by the reason with which a member has stopped, as the hosts do.
 fn conclusion(role: &Role) -> Conclusion {
     let (Role::Halted(why) | Role::Refused(why)) = role else { return Conclusion::Nothing };
-    match ErrorKind::of(why) {
+    match why.kind {
         Some(ErrorKind::MemberRemoved) => Conclusion::DeletesCopy,
         Some(ErrorKind::RemovedAfterRollback) => Conclusion::KeepsCopy,
         Some(ErrorKind::RemovalUnverified) => Conclusion::SetsCopyAside,

@@ -381,7 +381,7 @@ impl Trace {
             Ok(Frame::Attached(_)) => "<- attached".into(),
             Ok(Frame::Present(identity)) => format!("<- present {}", show_identity(&identity)),
             Ok(Frame::Gone(identity)) => format!("<- gone {}", show_identity(&identity)),
-            Ok(Frame::Refused { code, reason }) => format!("<- refused {code:?}: {reason}"),
+            Ok(Frame::Refused { code, reason, .. }) => format!("<- refused {code:?}: {reason}"),
             _ => return,
         };
         self.line(now, machine, Kind::Hub, |_| text);
@@ -465,7 +465,8 @@ fn digest_output(digest: &mut Digest, output: &Output) {
         Output::Job(job) => digest.bytes(show_job(job).as_bytes()),
         Output::Reply { message, .. } => digest.bytes(&message.encode_to_vec()),
         Output::Report(report) => digest.bytes(show_role(report).as_bytes()),
-        Output::Halt(reason) | Output::Close { reason, .. } => digest.bytes(reason.as_bytes()),
+        Output::Halt(reason) => digest.bytes(reason.text.as_bytes()),
+        Output::Close { reason, .. } => digest.bytes(reason.as_bytes()),
         Output::Formed(_)
         | Output::Sidecar(_)
         | Output::Peers { .. }

@@ -306,10 +306,8 @@ impl Host {
                 }
                 Output::Formed(cluster) => tracing::info!("this is cluster {cluster}"),
                 Output::Left => return Ok(true),
-                Output::Halt(reason)
-                    if api::ErrorKind::of(&reason).is_some_and(api::ErrorKind::is_removal) =>
-                {
-                    return Err(anyhow::Error::msg(Removed(reason)));
+                Output::Halt(reason) if reason.is_removal() => {
+                    return Err(anyhow::Error::msg(Removed(reason.text)));
                 }
                 Output::Halt(reason) => return Err(anyhow!("the member stopped: {reason}")),
             }

@@ -116,6 +116,7 @@ async fn accept(
             Ended::Stopped | Ended::Replaced => {}
             Ended::Lost(reason) => tracing::info!("peer at {from}: {reason}"),
             Ended::Refused(reason) => tracing::warn!("peer at {from}: {reason}"),
+            Ended::RefusedByPeer(refusal) => tracing::warn!("peer at {from}: {refusal}"),
         }
         drop(permit);
     })
@@ -300,15 +301,13 @@ async fn dial(
                 Ok(Ended::Lost(reason)) => {
                     tracing::info!("link to {to} at {url}: {reason}");
                 }
-                Ok(Ended::Refused(reason)) => {
+                Ok(Ended::Refused(reason)) => warn_once(&mut last_warning, &to, url, reason),
+                Ok(Ended::RefusedByPeer(refusal)) => {
                     // A server may refuse for a moment, until it has applied the invitation.
-                    let code = format!("({:?}): ", CloseCode::Uninvited);
-                    if let Some((_, why)) = reason.split_once(&code)
-                        && backoff == BACKOFF_MAX
-                    {
-                        node.uninvited(why).await;
+                    if refusal.code == CloseCode::Uninvited && backoff == BACKOFF_MAX {
+                        node.uninvited(&refusal.reason.text).await;
                     }
-                    warn_once(&mut last_warning, &to, url, reason);
+                    warn_once(&mut last_warning, &to, url, refusal.to_string());
                 }
                 Err(error) => {
                     warn_once(&mut last_warning, &to, url, format!("cannot be reached: {error:#}"));

@@ -94,7 +94,7 @@ impl Queue {
     /// Like [`close`](Self::close), but first sends the reason in a `Refused` frame, because it may
     /// not fit into a WebSocket close frame.
     pub(crate) fn refuse(self, code: CloseCode, reason: String) {
-        self.send(Frame::Refused { code, reason: reason.clone() }.encode().into());
+        self.send(Frame::Refused { code, reason: reason.clone(), kind: None }.encode().into());
         self.close(code, reason);
     }
 }

@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use api::frame::{CloseCode, Frame};
-use api::{Bytes, limits};
+use api::{Bytes, Reason, limits};
 use futures_util::{Sink, SinkExt, Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
@@ -65,8 +65,23 @@ pub(crate) enum Ended {
     Lost(String),
     /// The other end has replaced this socket by a newer one.
     Replaced,
-    /// One end has refused the other, for this reason.
+    /// This end has refused the other, for this reason.
     Refused(String),
+    /// The other end has refused this one.
+    RefusedByPeer(PeerRefusal),
+}
+
+/// The content of a `Refused` frame that has ended a socket.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct PeerRefusal {
+    pub(crate) code: CloseCode,
+    pub(crate) reason: Reason,
+}
+
+impl std::fmt::Display for PeerRefusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "refused by the other end ({:?}): {}", self.code, self.reason)
+    }
 }
 
 /// Why the read or write loop has stopped. This determines how the socket is closed.
@@ -76,7 +91,7 @@ enum EndCause {
     /// The other end has replaced this socket by a newer one.
     Replaced,
     /// The other end has refused this one.
-    RefusedByPeer(String),
+    RefusedByPeer(PeerRefusal),
     /// This end closes the socket. The reason fits in the close frame.
     Closed { code: CloseCode, reason: String },
     /// This end refuses the other. The reason is sent in a `Refused` frame, and again in the
@@ -131,7 +146,7 @@ pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin, E: Event>(
     let is_oversized = matches!(end, EndCause::Oversized);
     let (code, reason, ended) = match end {
         EndCause::Disconnected(reason) => return Ended::Lost(reason),
-        EndCause::RefusedByPeer(reason) => return Ended::Refused(reason),
+        EndCause::RefusedByPeer(refusal) => return Ended::RefusedByPeer(refusal),
         EndCause::Replaced => return Ended::Replaced,
         EndCause::Stopped => (GOING_AWAY, stop.reason().into(), Ended::Stopped),
         EndCause::Closed { code: code @ CloseCode::Replaced, reason } => {
@@ -313,9 +328,10 @@ fn parse_frame(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>,
         Some(Ok(Message::Binary(frame))) if frame.len() > REFUSAL_BYTES => Ok(Some(frame)),
         Some(Ok(Message::Binary(frame))) => match Frame::decode(&frame) {
             Ok(Frame::Refused { code: CloseCode::Replaced, .. }) => Err(EndCause::Replaced),
-            Ok(Frame::Refused { code, reason }) => Err(EndCause::RefusedByPeer(format!(
-                "refused by the other end ({code:?}): {reason}"
-            ))),
+            Ok(Frame::Refused { code, reason, kind }) => {
+                let reason = Reason::received(kind, reason);
+                Err(EndCause::RefusedByPeer(PeerRefusal { code, reason }))
+            }
             // Pass on all other frames, even invalid ones: the link's task validates them.
             _ => Ok(Some(frame)),
         },
@@ -358,7 +374,7 @@ async fn refuse<S: AsyncRead + AsyncWrite + Unpin>(
     code: CloseCode,
     reason: String,
 ) -> (u16, String, Ended) {
-    let frame = Frame::Refused { code, reason: reason.clone() }.encode();
+    let frame = Frame::Refused { code, reason: reason.clone(), kind: None }.encode();
     // If this fails, the following close fails as well.
     let _ = timeout(CLOSE_TIMEOUT, socket.feed(Message::binary(frame))).await;
     (code as u16, reason.clone(), Ended::Refused(reason))

@@ -206,8 +206,7 @@ impl Tab {
                         while !hashing.step(u64::MAX) {}
                         self.node.handle(self.now(), Input::Hashed(hashing));
                     }
-                    Output::Halt(reason)
-                        if api::ErrorKind::of(&reason).is_some_and(api::ErrorKind::is_removal) => {}
+                    Output::Halt(reason) if reason.is_removal() => {}
                     Output::Halt(reason) => panic!("the member halted: {reason}"),
                     Output::Reply { .. }
                     | Output::Report(_)

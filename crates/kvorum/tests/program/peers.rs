@@ -38,7 +38,7 @@ fn stranger(name: &str, nonce: u64) -> Vec<u8> {
 async fn refusal(socket: &mut Socket) -> (u16, String) {
     loop {
         let bytes = receive(socket).await;
-        if let Ok(Frame::Refused { code, reason }) = Frame::decode(&bytes) {
+        if let Ok(Frame::Refused { code, reason, .. }) = Frame::decode(&bytes) {
             assert_eq!(closed(socket).await.0, code as u16);
             return (code as u16, reason);
         }

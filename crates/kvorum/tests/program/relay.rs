@@ -43,7 +43,7 @@ async fn attached(hub: &Hub, kind: ClientKind) -> (Socket, Attached) {
 /// Expects a `Refused` frame and the matching WebSocket close. Returns the code and the reason.
 async fn refusal(socket: &mut Socket) -> (u16, String) {
     let bytes = receive(socket).await;
-    let Ok(Frame::Refused { code, reason }) = Frame::decode(&bytes) else {
+    let Ok(Frame::Refused { code, reason, .. }) = Frame::decode(&bytes) else {
         panic!("expected a refusal");
     };
     let (close, message) = closed(socket).await;

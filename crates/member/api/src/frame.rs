@@ -31,6 +31,7 @@
 
 use prost::Message;
 
+use crate::ErrorKind;
 use crate::borrowed::{Field, Value, borrowed_one_of, message_fields, pair_field};
 use crate::identity::{Boot, ClusterId, Incarnation, RaftId};
 use crate::limits;
@@ -136,6 +137,8 @@ borrowed_one_of! {
                 code: CloseCode = 1,
                 /// The reason, as text.
                 reason: String = 2,
+                /// The kind of the reason: see [`Reason::received`](crate::Reason::received).
+                kind: Option<ErrorKind> = 3,
             } = 12,
             /// Like `Peer`, but body and route are authenticated, and the body is encrypted. A
             /// cluster that uses such frames is called *private*.

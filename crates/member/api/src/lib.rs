@@ -50,6 +50,7 @@ mod outcome;
 pub mod paging;
 mod peer;
 mod prefix;
+mod reason;
 pub mod report;
 pub mod session;
 pub mod sidecar;
@@ -63,6 +64,7 @@ pub use error::{Code, Error, Result};
 pub use error_kind::{ErrorKind, KindEntry};
 pub use prefix::{prefix_end, prefix_range};
 pub use prost::Message;
+pub use reason::Reason;
 
 /// The version of etcd whose API and behaviour Kvorum implements.
 pub const ETCD_VERSION: &str = "3.7.3";

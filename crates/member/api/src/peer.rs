@@ -3,12 +3,12 @@
 
 use prost::Message;
 
-use crate::Error;
 use crate::bootstrap::{Proposal, Vote};
 use crate::borrowed::{borrowed_one_of, message_fields, pair_field};
 use crate::frame::{FrameError, MemberIdentity, Route};
 use crate::identity::{Boot, Formation, HistoryOrigin, Incarnation};
 use crate::member_keys::{PublicKey, Roster};
+use crate::{Error, ErrorKind};
 
 borrowed_one_of! {
     /// A message from member to member. Relays do not read it.
@@ -98,6 +98,8 @@ borrowed_one_of! {
                 member: Option<u64> = 7,
                 /// With `removed`: the sender's past.
                 past: Option<BootsAndTerms> = 8,
+                /// The kind of the reason: see [`Reason::received`](crate::Reason::received).
+                kind: Option<ErrorKind> = 9,
             } = 3,
             /// Writes for the leader to propose, if it still leads in `term`.
             Forward {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::identity::{Boot, ClusterId, RaftId};
 use crate::through::message_through;
+use crate::{ErrorKind, Reason};
 
 /// The role of a member in its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,10 +22,10 @@ pub enum Role {
     Follower,
     /// The member asks for votes.
     Candidate,
-    /// The member's peers, or the relay, refuse it. The text says why and what can be done.
-    Refused(String),
-    /// The member has stopped itself, because continuing could lose data. The text says why.
-    Halted(String),
+    /// The member's peers, or the relay, refuse it.
+    Refused(Reason),
+    /// The member has stopped itself, because continuing could lose data.
+    Halted(Reason),
 }
 
 /// The state of the connection to a peer.
@@ -200,6 +201,9 @@ struct Wire {
     guests: Vec<String>,
     #[prost(message, repeated, tag = "18")]
     entries: Vec<EntryWire>,
+    /// The number of the reason's kind, or 0.
+    #[prost(uint64, tag = "19")]
+    kind: u64,
 }
 
 /// An entry on the wire, without its command.
@@ -227,8 +231,12 @@ impl From<&MemberReport> for Wire {
             Role::Leader => (2, Vec::new()),
             Role::Follower => (3, Vec::new()),
             Role::Candidate => (4, Vec::new()),
-            Role::Refused(reason) => (5, vec![reason.clone()]),
-            Role::Halted(reason) => (6, vec![reason.clone()]),
+            Role::Refused(reason) => (5, vec![reason.text.clone()]),
+            Role::Halted(reason) => (6, vec![reason.text.clone()]),
+        };
+        let kind = match &report.role {
+            Role::Refused(reason) | Role::Halted(reason) => reason.kind,
+            _ => None,
         };
         let link = |peer: &PeerReport| match peer.link {
             LinkState::Down => 1,
@@ -245,6 +253,7 @@ impl From<&MemberReport> for Wire {
             boot: report.boot,
             role,
             texts,
+            kind: kind.map_or(0, |kind| kind as u64),
             leader: report.leader.clone(),
             term: report.term,
             commit: report.commit,
@@ -262,13 +271,16 @@ impl From<&MemberReport> for Wire {
 }
 
 impl From<Wire> for MemberReport {
-    fn from(mut wire: Wire) -> Self {
+    fn from(wire: Wire) -> Self {
+        let reason = |mut texts: Vec<String>| {
+            Reason::received(ErrorKind::numbered(wire.kind), texts.pop().unwrap_or_default())
+        };
         let role = match wire.role {
             1 => Role::Waiting { awaited: wire.texts },
             2 => Role::Leader,
             4 => Role::Candidate,
-            5 => Role::Refused(wire.texts.pop().unwrap_or_default()),
-            6 => Role::Halted(wire.texts.pop().unwrap_or_default()),
+            5 => Role::Refused(reason(wire.texts)),
+            6 => Role::Halted(reason(wire.texts)),
             _ => Role::Follower,
         };
         let link = |number| match number {

@@ -29,6 +29,7 @@ use std::collections::BTreeSet;
 use api::frame::{CloseCode, Frame, MemberIdentity};
 use api::identity::{Boot, ClusterId};
 use api::limits;
+use api::{ErrorKind, Reason};
 
 use crate::ROOM_MEMBERS;
 use crate::io::AccessPolicy;
@@ -84,7 +85,10 @@ impl Room {
                 let reason = format!(
                     "the name {name:?} belongs to cluster {bound}; this member is of {cluster}"
                 );
-                Err(Refusal::new(CloseCode::Foreign, reason))
+                Err(Refusal::new(
+                    CloseCode::Foreign,
+                    Reason::new(ErrorKind::ClusterReplaced, reason),
+                ))
             }
             (None, Some((cluster, _)))
                 if self.policies.get(&conn) != Some(&AccessPolicy::OfServer) =>
@@ -250,6 +254,7 @@ impl Room {
         let guests = self.members.iter().filter(|(_, member)| member.is_guest());
         for conn in Vec::from_iter(guests.map(|(conn, _)| *conn)) {
             let reason = "another cluster has this address now, or this one was wiped";
+            let reason = Reason::new(ErrorKind::ClusterReplaced, reason.into());
             out.refuse(conn, Refusal::new(CloseCode::Rebound, reason));
             self.leave(conn, out);
         }

@@ -13,6 +13,7 @@ use api::frame::{CloseCode, Frame, Register};
 use api::identity::ClusterId;
 use api::member_keys::KeyPair;
 use api::noise::Entropy;
+use api::{ErrorKind, Reason};
 
 use crate::member_keys::{NamedKey, decrypt};
 use crate::outputs::{Outputs, Refusal};
@@ -64,14 +65,19 @@ pub(crate) fn rejection(theirs: Option<ClusterId>, ours: Option<ClusterId>) -> R
     let Some(theirs) = theirs else {
         let reason = "the invitation was revoked, is used up or has expired; ask for a new one. \
                       To join this cluster, a member needs Kvorum 0.6.0 or later";
+        let reason = Reason::new(ErrorKind::InvitationExpired, reason.into());
         return Refusal::new(CloseCode::Uninvited, reason);
     };
-    let reason = match ours == Some(theirs) {
-        true => {
+    let (kind, text) = match ours == Some(theirs) {
+        true => (
+            ErrorKind::RemovalUnverified,
             "the cluster does not know this member: it was rolled back to an older state, or has \
-             forgotten its removal. Join as a new member"
-        }
-        false => "another cluster has this address now; to join it, delete this member's directory",
+             forgotten its removal. Join as a new member",
+        ),
+        false => (
+            ErrorKind::ClusterReplaced,
+            "another cluster has this address now; to join it, delete this member's directory",
+        ),
     };
-    Refusal::new(CloseCode::Foreign, reason)
+    Refusal::new(CloseCode::Foreign, Reason::new(kind, text.into()))
 }

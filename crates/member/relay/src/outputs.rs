@@ -7,7 +7,7 @@ use api::frame::{CloseCode, Frame};
 use api::identity::ClusterId;
 use api::noise::{Entropy, OrderedSession, Session};
 use api::session::ServerMessage;
-use api::{Bytes, Message};
+use api::{Bytes, Message, Reason};
 
 use crate::io::Output;
 
@@ -15,15 +15,15 @@ use crate::io::Output;
 #[derive(Debug)]
 pub(crate) struct Refusal {
     pub(crate) code: CloseCode,
-    pub(crate) reason: String,
+    pub(crate) reason: Reason,
 }
 
 impl Refusal {
-    pub(crate) fn new(code: CloseCode, reason: impl Into<String>) -> Self {
+    pub(crate) fn new(code: CloseCode, reason: impl Into<Reason>) -> Self {
         Self { code, reason: reason.into() }
     }
 
-    pub(crate) fn malformed(reason: impl Into<String>) -> Self {
+    pub(crate) fn malformed(reason: impl Into<Reason>) -> Self {
         Self::new(CloseCode::Malformed, reason)
     }
 }
@@ -91,9 +91,9 @@ impl Outputs {
 
     /// Sends the reason, and then closes the connection.
     pub(crate) fn refuse(&mut self, conn: u64, refusal: Refusal) {
-        let Refusal { code, reason } = refusal;
-        self.send(conn, &Frame::Refused { code, reason: reason.clone() });
-        self.close(conn, code, reason);
+        let Refusal { code, reason: Reason { kind, text } } = refusal;
+        self.send(conn, &Frame::Refused { code, reason: text.clone(), kind });
+        self.close(conn, code, text);
     }
 
     pub(crate) fn close(&mut self, conn: u64, code: CloseCode, reason: String) {

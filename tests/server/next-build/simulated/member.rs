@@ -109,7 +109,7 @@ impl super::Member for Member {
                     return Some(Effect::Answer(message.encode_to_vec()));
                 }
                 Output::Report(report) => self.level = report.level,
-                Output::Halt(reason) => return Some(Effect::Halt(reason)),
+                Output::Halt(reason) => return Some(Effect::Halt(reason.text)),
                 _ => {}
             }
         }

@@ -1,6 +1,5 @@
 //! Derives a member's card: the box on the page with the member's state and buttons.
 
-use api::ErrorKind;
 use api::identity::ClusterId;
 use api::report::{Download, MemberReport, Role};
 
@@ -226,9 +225,7 @@ pub fn without_vote(card: Card, is_guest: bool) -> Card {
 /// The state of this page's guest, without the notes that are meant for operators.
 fn own_guest_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateText {
     match (&lifecycle.phase, report.map(|report| &report.role)) {
-        (Phase::Halted(why), _) if ErrorKind::of(why).is_some_and(ErrorKind::is_removal) => {
-            state_text(State::Stopped, "removed", None)
-        }
+        (Phase::Halted(why), _) if why.is_removal() => state_text(State::Stopped, "removed", None),
         (Phase::Running, Some(Role::Waiting { .. })) => state_text(State::Waiting, "joining", None),
         _ => hosted_state(lifecycle, report),
     }
@@ -259,7 +256,9 @@ fn hosted_state(lifecycle: &Lifecycle, report: Option<&MemberReport>) -> StateTe
             let note = format!("{} It restarts shortly.", as_sentence(reason));
             state_text(State::Waiting, "crashed", Some(note))
         }
-        Phase::Halted(reason) => state_text(State::Stopped, "halted", Some(as_sentence(reason))),
+        Phase::Halted(reason) => {
+            state_text(State::Stopped, "halted", Some(as_sentence(&reason.text)))
+        }
         Phase::Failed(reason) => {
             state_text(State::Stopped, "cannot start", Some(as_sentence(reason)))
         }
@@ -285,8 +284,12 @@ pub(crate) fn reported(report: &MemberReport) -> StateText {
             let note = format!("Waiting for {}.", text::members(awaited));
             state_text(State::Waiting, "waiting", Some(note))
         }
-        Role::Refused(reason) => state_text(State::Refused, "refused", Some(as_sentence(reason))),
-        Role::Halted(reason) => state_text(State::Stopped, "halted", Some(as_sentence(reason))),
+        Role::Refused(reason) => {
+            state_text(State::Refused, "refused", Some(as_sentence(&reason.text)))
+        }
+        Role::Halted(reason) => {
+            state_text(State::Stopped, "halted", Some(as_sentence(&reason.text)))
+        }
     }
 }
 

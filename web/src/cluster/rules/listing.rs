@@ -43,7 +43,7 @@ mod tests {
     fn a_removed_member_does_not_list_itself() {
         let stale = report("3", Role::Follower, &["1", "2"]);
         assert_eq!(names(&[&stale, &report("1", Role::Leader, &["2"])]), ["1", "2"]);
-        let refused = report("3", Role::Refused(String::new()), &["1", "2"]);
+        let refused = report("3", Role::Refused("".into()), &["1", "2"]);
         assert_eq!(names(&[&refused, &report("2", Role::Follower, &["1"])]), ["1", "2"]);
     }
 

@@ -12,6 +12,8 @@
 //!
 //! Only the page with the lock may start the Worker. None of these transitions releases the lock.
 
+use api::Reason;
+
 use crate::page::rules::backoff;
 
 /// The milliseconds after which a run counts as successful, so that earlier crashes are forgotten.
@@ -50,7 +52,7 @@ pub enum Phase {
         reason: String,
     },
     /// The member has stopped itself, because continuing could lose data.
-    Halted(String),
+    Halted(Reason),
     /// The member cannot start, and another attempt would not help.
     Failed(String),
     /// The member's data was in memory, and is lost.
@@ -88,7 +90,7 @@ pub enum MemberEvent {
     /// The member has resumed after a pause.
     Resumed,
     /// The member has stopped itself.
-    Halted(String),
+    Halted(Reason),
     /// The member could not start.
     Failed {
         /// The reason, as text.

@@ -1,7 +1,7 @@
 //! Carries out the [state](crate::page::rules::guest) of a guest's member, and remembers in local
 //! storage which member this browser has used last.
 
-use api::ErrorKind;
+use api::{ErrorKind, Reason};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
@@ -50,15 +50,14 @@ impl Page {
 
     /// Records the removal of this page's guest, if that is why a member has halted. Deletes the
     /// guest's directory, unless this removal or an earlier one says to keep it.
-    pub(crate) fn handle_halt_of_guest(self, member: &str, reason: &str) {
-        let Some(kind) = ErrorKind::of(reason).filter(|kind| kind.is_removal()) else { return };
-        if self.own_guest().as_deref() != Some(member) {
+    pub(crate) fn handle_halt_of_guest(self, member: &str, reason: &Reason) {
+        if !reason.is_removal() || self.own_guest().as_deref() != Some(member) {
             return;
         }
         let (cluster, member) = (self.address().cluster, member.to_owned());
         storage::set_local(&removal_item(&cluster), &member);
         let kept_item = format!("kvorum/{cluster}/kept");
-        if kind != ErrorKind::MemberRemoved {
+        if reason.kind != Some(ErrorKind::MemberRemoved) {
             return storage::set_local(&kept_item, &member);
         }
         if storage::get_local(&kept_item).as_ref() == Some(&member) {

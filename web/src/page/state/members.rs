@@ -1,6 +1,7 @@
 //! Runs members in this page. The page *acquires* a member by taking its Web Lock, so that no other
 //! tab runs it, and then starts it in a Worker. A running member sends *reports* of its status.
 
+use api::Reason;
 use api::report::Role;
 use litemap::LiteMap;
 
@@ -316,7 +317,7 @@ impl Page {
         if self.hosting.worker_id(name) != Some(worker_id) {
             return;
         }
-        if let FromWorker::Halted(why)
+        if let FromWorker::Halted(Reason { text: why, .. })
         | FromWorker::Failed { reason: why, .. }
         | FromWorker::Crashed(why) = &message
         {

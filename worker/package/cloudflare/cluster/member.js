@@ -23,7 +23,8 @@ import { Entrance } from './entrance.js';
 import { GUEST_PATH, LEADER_ONLY } from './guests.js';
 import { ATTACH_PATH, Links, PEER_PATH } from './links.js';
 import { objectClock } from './object-clock.js';
-import { haltedResponse, isRemoval, noteRemoval, removalAdvice, wasRemoved } from './removal.js';
+import { isRemovalKind } from '../../client/error-kinds.js';
+import { haltedResponse, noteRemoval, removalAdvice, wasRemoved } from './removal.js';
 import { isLost } from '../object/alarms.js';
 import { openSidecar } from '../object/sidecar.js';
 import { listMembers, removeMembersOf } from './people.js';
@@ -58,6 +59,7 @@ export class Member extends DurableObject {
   #formed = Promise.withResolvers();
   // Why the member does not run.
   #halted = '';
+  #isRemoved = false;
 
   constructor(ctx, env) {
     super(ctx, env);
@@ -67,6 +69,7 @@ export class Member extends DurableObject {
     if (!self) return;
     if (wasRemoved(ctx.storage)) {
       this.#halted = removalAdvice(self.name);
+      this.#isRemoved = true;
       this.#started = Promise.resolve();
       this.#formed.resolve();
       return;
@@ -91,7 +94,7 @@ export class Member extends DurableObject {
   }
 
   async alarm() {
-    if (isRemoval(this.#halted)) return;
+    if (this.#isRemoved) return;
     await this.ctx.storage.setAlarm(Date.now() + AWAKE_MS);
     if (!this.#report || !this.#host.runs) return;
     const revision = dueRevision(this.ctx.storage.sql, this.#history, Number(this.#report.revision), Date.now());
@@ -137,7 +140,7 @@ export class Member extends DurableObject {
     const { pathname } = new URL(request.url);
     // Whoever asks a new cluster first wakes its members by that.
     if (pathname.startsWith('/v3')) await this.#formed.promise;
-    if (this.#halted) return haltedResponse(this.#halted);
+    if (this.#halted) return haltedResponse(this.#halted, this.#isRemoved);
     // The Worker lets nobody ask for this.
     if (pathname === PEER_PATH) return this.#links.accept(request);
     const kind = SOCKET_KINDS[pathname];
@@ -187,7 +190,7 @@ export class Member extends DurableObject {
         this.#formed.resolve();
         break;
       case 'halted':
-        this.#halt(message.reason);
+        this.#halt(message.reason, message.kind);
         break;
       case 'failed':
         // The next run starts from what is durable.
@@ -199,15 +202,16 @@ export class Member extends DurableObject {
     }
   }
 
-  #halt(reason) {
+  #halt(reason, kind) {
     if (this.#halted) return;
-    this.#halted = isRemoval(reason) ? removalAdvice(this.#name) : reason;
+    this.#isRemoved = isRemovalKind(kind);
+    this.#halted = this.#isRemoved ? removalAdvice(this.#name) : reason;
     console.error('kvorum:', this.#halted);
     this.#formed.resolve();
     this.#host?.shut();
     this.#services?.failCalls({ code: 14, text: this.#halted });
     setTimeout(() => this.ctx.abort(this.#halted), RESTART_MS);
-    if (isRemoval(reason)) noteRemoval(this.ctx.storage);
+    if (this.#isRemoved) noteRemoval(this.ctx.storage);
   }
 }
 

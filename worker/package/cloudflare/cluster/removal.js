@@ -4,15 +4,11 @@
 
 /// <reference path="../platform.d.ts" />
 
-import { isRemovalKind, kindOfText } from '../../client/error-kinds.js';
 import { Code } from '../../client/error.js';
 import { errorResponse } from '../../http/json.js';
 
 /** The header of its responses. */
 const REMOVED_HEADER = 'Kvorum-Removed';
-
-/** @param {string} reason that of a member that has halted */
-export const isRemoval = (reason) => isRemovalKind(kindOfText(reason));
 
 /** @param {string} name */
 export const removalAdvice = (name) =>
@@ -34,10 +30,11 @@ export const wasRemoved = ({ sql }) =>
  * The answer of an object that has halted for this reason.
  *
  * @param {string} reason
+ * @param {boolean} isRemoved
  */
-export function haltedResponse(reason) {
+export function haltedResponse(reason, isRemoved) {
   const response = errorResponse({ code: Code.Unavailable, text: reason });
-  if (isRemoval(reason)) response.headers.set(REMOVED_HEADER, '1');
+  if (isRemoved) response.headers.set(REMOVED_HEADER, '1');
   return response;
 }
 

@@ -198,7 +198,8 @@ async fn serve(
                         drop(reply.send(answer.result));
                     }
                 }
-                Output::Halt(reason) | Output::Close { reason, .. } => panic!("{reason}"),
+                Output::Halt(reason) => panic!("{reason}"),
+                Output::Close { reason, .. } => panic!("{reason}"),
                 _ => {}
             }
         }

@@ -81,6 +81,6 @@ impl GuestSimulation {
 
     fn is_refused(&self, name: &str, reason: &str) -> bool {
         let role = self.cluster.report(name).map(|report| &report.role);
-        matches!(role, Some(Role::Refused(why)) if why.contains(reason))
+        matches!(role, Some(Role::Refused(why)) if why.text.contains(reason))
     }
 }

@@ -52,7 +52,7 @@ pub(crate) fn frames() -> Vec<Vec<u8>> {
         Frame::Peer { route, body: &forward }.encode(),
         Frame::Server { session: 1, body: &error.encode_to_vec() }.encode(),
         Frame::Piece { session: 1, last: true, body: b"piece" }.encode(),
-        Frame::Refused { code: CloseCode::Slow, reason: "slow".into() }.encode(),
+        Frame::Refused { code: CloseCode::Slow, reason: "slow".into(), kind: None }.encode(),
     ];
     frames.extend(bodies.iter().map(|body| Frame::Client { session: 1, body }.encode()));
     frames

@@ -99,7 +99,7 @@ impl NodeState {
         if let Some(ReportedRole::Halted(reason)) = role_of(cluster, machine) {
             // The only valid reason to halt is a forged entry that is committed but cannot be
             // decoded.
-            assert!(reason.contains("cannot be read"), "the node halted: {reason}");
+            assert!(reason.text.contains("cannot be read"), "the node halted: {reason}");
             return None;
         }
         let node = cluster.node(machine)?;

@@ -81,6 +81,9 @@ fn frames_keep_their_encoding() {
         ..MemberReport::default()
     };
     let (body, reason) = (&b"\xff"[..], String::from("why"));
+    let kind = Some(api::ErrorKind::ClusterReplaced);
+    let role = Role::Refused(api::Reason { kind, text: reason.clone() });
+    let with_kind = MemberReport { role, ..MemberReport::default() };
     let hosted = vec![("a".into(), boot)];
     let samples = [
         ("Attach a member", attach(peer)),
@@ -107,9 +110,14 @@ fn frames_keep_their_encoding() {
         ("Roster", Frame::Roster(Roster { index: 1, members: Vec::new() })),
         ("Rebind", Frame::Rebind { hosted }),
         ("Rebound", Frame::Rebound { reason: reason.clone() }),
-        ("Refused", Frame::Refused { code: CloseCode::Foreign, reason }),
+        (
+            "Refused",
+            Frame::Refused { code: CloseCode::Foreign, reason: reason.clone(), kind: None },
+        ),
         ("Inquiry", Frame::Inquiry { conn: 1, member: <_>::default(), key: PublicKey([1; 32]) }),
         ("InquiryAnswer", Frame::InquiryAnswer { conn: 1, notice: body }),
+        ("Refused, with a kind", Frame::Refused { code: CloseCode::Foreign, reason, kind }),
+        ("Report with a kind", Frame::Report(with_kind)),
     ];
     // The first byte is the version of the frame format.
     check("frames", samples.map(|(name, frame)| (name, frame.encode())), 1);
@@ -158,10 +166,10 @@ fn messages_between_members_keep_their_encoding() {
     let ballot = Ballot { round: 1, proposer: "a".into() };
     let proposal = Proposal { ballot: ballot.clone(), list: Some(formation.clone()) };
     let vote = Vote { promised: ballot, accepted: Some(proposal.clone()) };
-    let refused = |by, origin, past| {
+    let refused = |by, origin, past, kind| {
         let (incarnation, reason) = (Incarnation(3), "why".into());
         let (removed, member) = (true, None);
-        PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member, past }
+        PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member, past, kind }
     };
     let past = api::frame::BootsAndTerms {
         nonces: vec![1],
@@ -188,7 +196,7 @@ fn messages_between_members_keep_their_encoding() {
         ("Proposal", PeerBody::Proposal(proposal)),
         ("Vote", PeerBody::Vote(vote)),
         ("Admitted", admitted(formation, None, None, None)),
-        ("Refused", refused(None, None, None)),
+        ("Refused", refused(None, None, None, None)),
         ("Hello, with an origin", PeerBody::Hello(Hello { origin, backup: 4, ..<_>::default() })),
         ("Admitted, with an origin", admitted(<_>::default(), origin, None, None)),
         (
@@ -211,8 +219,8 @@ fn messages_between_members_keep_their_encoding() {
         ("UnknownSession", PeerBody::UnknownSession { session: 1 }),
         ("AskRoster", PeerBody::AskRoster { index: 1 }),
         ("Roster", PeerBody::Roster(roster)),
-        ("Refused, with an origin", refused(Some(boot), origin, None)),
-        ("Refused, with a past", refused(None, None, Some(past))),
+        ("Refused, with an origin", refused(Some(boot), origin, None, None)),
+        ("Refused, with a past", refused(None, None, Some(past), None)),
         ("Compare", PeerBody::Compare { applied: 1 }),
         ("Compared", PeerBody::Compared { index: 1, fingerprint, wants_answer: true }),
         ("Raft", PeerBody::Raft(vec![bytes, bytes])),
@@ -249,6 +257,7 @@ fn messages_between_members_keep_their_encoding() {
         ("Piece", PeerBody::Piece { id: 1, from, next, rows: bytes, summary: bytes }),
         ("AskSlice", PeerBody::Ask { id: 1, from, anew: true, offset: Some(4) }),
         ("Slice", PeerBody::Slice { id: 1, from, number: 4, offset: 5, length: 6, bytes }),
+        ("Refused, with a kind", refused(None, None, None, Some(api::ErrorKind::MemberRemoved))),
     ];
     check("members", samples.map(|(name, body)| (name, body.encode())), 0);
 }

@@ -1,6 +1,7 @@
 //! The inputs and outputs of a node: its interface to the *host*, the code that runs it and does
 //! its I/O. A *link* is a connection to a peer or a relay, and a *frame* is one message on a link.
 
+use api::Reason;
 use api::frame::CloseCode;
 use api::identity::ClusterId;
 use api::report::MemberReport;
@@ -144,5 +145,5 @@ pub enum Output {
     Left,
     /// The node has stopped for this reason, because continuing would endanger the data. It ignores
     /// all further inputs.
-    Halt(String),
+    Halt(Reason),
 }

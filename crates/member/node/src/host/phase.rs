@@ -1,5 +1,7 @@
 //! The phases of a node.
 
+use api::Reason;
+
 use crate::clock::Time;
 
 /// The life cycle of a node.
@@ -29,7 +31,7 @@ pub(crate) enum Phase {
     /// The member has shut down gracefully.
     Left,
     /// Refused by a peer or a relay, for this reason.
-    Refused(String),
+    Refused(Reason),
     /// Stopped permanently by an error, for this reason.
-    Halted(String),
+    Halted(Reason),
 }

@@ -3,11 +3,11 @@
 
 mod budget;
 
-use api::Result;
 use api::frame::{CloseCode, Frame, PeerBody};
 use api::identity::{ClusterId, RaftId};
 use api::report::{MemberReport, Role};
 use api::session::{Answer, Response, ServerMessage};
+use api::{Reason, Result};
 
 use crate::clients::caller::Caller;
 use crate::clients::header_fields::HeaderFields;
@@ -90,8 +90,13 @@ impl Local {
         }
     }
 
+    /// Stops this member permanently, for an error that its host can only show.
+    pub(crate) fn halt(&mut self, error: String) {
+        self.halt_for(error.into());
+    }
+
     /// Stops this member permanently. Its last report is repeated with the reason.
-    pub(crate) fn halt(&mut self, reason: String) {
+    pub(crate) fn halt_for(&mut self, reason: Reason) {
         self.phase = Phase::Halted(reason.clone());
         let report = self.reporter.take_last().unwrap_or_else(|| self.bare_report());
         self.send_report(MemberReport { role: Role::Halted(reason.clone()), ..report });
@@ -147,7 +152,7 @@ impl Local {
         let peer = self.peers.name_of(id).and_then(|name| self.peers.by_name.get(name));
         let handshake = peer.and_then(|it| it.handshakes.get(&(it.active.as_ref()?.boot, link)));
         if let Some(Handshake { identity, key, .. }) = handshake.cloned() {
-            let reason = format!("member {} refuses it: {why}", self.identity.name());
+            let reason = Reason::from(why).given_by(self.identity.name());
             let refusal = refusal(&self.identity, &identity, reason, None);
             self.send_by_name(link, (&identity.name, key), &refusal);
         }

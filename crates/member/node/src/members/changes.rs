@@ -171,7 +171,7 @@ pub(crate) fn disconnect_removed(local: &mut Local, state: &Replicated, raft: &R
         // Do not halt a guest that is shutting down: it has requested its own removal.
         return match local.phase {
             Phase::Leaving { .. } => {}
-            _ => local.halt(removed_message(&local.identity)),
+            _ => local.halt_for(removed_message(&local.identity)),
         };
     }
     let peers = local.peers.by_name.values().filter_map(|peer| peer.raft);

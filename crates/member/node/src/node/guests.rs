@@ -58,7 +58,7 @@ impl Node {
     /// Ends the wait for an admission, for a host that reads the refusals of relays itself.
     pub fn give_up_joining(&mut self, reason: String) {
         if self.awaits_admission() {
-            self.enter_refused(reason);
+            self.enter_refused(reason.into());
         }
     }
 

@@ -4,6 +4,7 @@
 use api::frame::{CloseCode, Hello, MemberIdentity, PeerBody};
 use api::identity::{Boot, Formation, HistoryOrigin, RaftId};
 use api::member_keys::{PublicKey, Roster};
+use api::{ErrorKind, Reason};
 
 use super::Node;
 use crate::consensus::raft_node::RaftNode;
@@ -96,10 +97,19 @@ impl Node {
             {
                 let reason = "its directory was admitted by another invitation, and this one is no \
                               longer valid; start it with the first link, or ask for a new one";
-                self.enter_refused(reason.into());
+                self.enter_refused(Reason::new(ErrorKind::InvitationExpired, reason.into()));
             }
-            PeerBody::Refused { incarnation, boot, reason, removed, by, origin, member, past }
-                if is_for(&self.local.identity, incarnation, boot)
+            PeerBody::Refused {
+                incarnation,
+                boot,
+                reason,
+                removed,
+                by,
+                origin,
+                member,
+                past,
+                kind,
+            } if is_for(&self.local.identity, incarnation, boot)
                     // A stranger can provoke a keyed refusal of this boot under another id.
                     && member == self.local.identity.formed().map(|ids| ids.1.0)
                     && self.obeys((from, key), (link, by), origin.unwrap_or_default(), removed) =>
@@ -107,7 +117,7 @@ impl Node {
                 let history = (origin.unwrap_or_default(), &past.unwrap_or_default());
                 match removed {
                     true => self.handle_removal((from, link, by), history, reason),
-                    false => self.enter_refused(reason),
+                    false => self.enter_refused(Reason::received(kind, reason)),
                 }
             }
             _ => {}
@@ -155,7 +165,7 @@ impl Node {
                 || is_removal && theirs.forks > ours.forks)
     }
 
-    pub(super) fn enter_refused(&mut self, reason: String) {
+    pub(super) fn enter_refused(&mut self, reason: Reason) {
         if let Some(running) = self.stage.running().filter(|running| running.raft.is_leader()) {
             running.raft.step_down();
         }
@@ -228,7 +238,7 @@ impl Node {
                 }
                 Action::Record(record) => self.local.outbox.record_raft(vec![record]),
                 Action::AskRoster => self.ask_for_roster(),
-                Action::Refused(reason) => self.enter_refused(reason),
+                Action::Refused(reason) => self.enter_refused(reason.into()),
                 Action::Warn(reason) => self.local.notify(Notice::OldRelease(reason)),
             }
         }

@@ -64,14 +64,15 @@ impl Node {
         }
         let is_running = self.local.phase == Phase::Running;
         if let Some(outcome) = self.comparison().filter(|it| is_running && it.is_disputed()) {
-            self.enter_refused(format!(
+            let reason = format!(
                 "the data at revision {} differs from that of {}, and no majority of the voters \
                  agrees. Because of InitialCorruptCheck this member has stopped, and keeps its \
                  directory as it is. Start it without that gate, compare the members with `kvorum \
                  ctl diff`, and remove those whose data is wrong",
                 outcome.revision,
                 outcome.different.join(", ")
-            ));
+            );
+            self.enter_refused(reason.into());
         }
         let now = self.local.now();
         self.initial_check = match (&self.local.phase, &self.stage) {

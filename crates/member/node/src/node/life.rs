@@ -33,7 +33,7 @@ impl Node {
             return;
         }
         if let Some(reason) = self.local.identity.differs() {
-            self.local.phase = Phase::Refused(reason.clone());
+            self.local.phase = Phase::Refused(reason.clone().into());
             return self.register_all();
         }
         self.local.phase = Phase::Forming;
@@ -71,7 +71,7 @@ impl Node {
     pub(super) fn stop_if_different(&mut self) {
         let is_running = matches!(self.local.phase, Phase::Running);
         if let Some(reason) = self.local.identity.differs().filter(|_| is_running).cloned() {
-            self.enter_refused(reason);
+            self.enter_refused(reason.into());
             self.break_sessions();
         }
     }

@@ -1,6 +1,5 @@
 //! Handles links, and the frames that arrive on them.
 
-use api::Error;
 use api::error::Code;
 use api::frame::{
     ClientKind, CloseCode, Frame, FrameError, MemberIdentity, PeerBody, Register, Route,
@@ -8,6 +7,7 @@ use api::frame::{
 use api::identity::RaftId;
 use api::member_keys::PublicKey;
 use api::noise::OrderedSession;
+use api::{Error, Reason};
 
 use super::Node;
 use super::removal::reason_of_relay;
@@ -171,8 +171,8 @@ impl Node {
                 }
             }
             Frame::Inquiry { conn, member, key } => self.answer_inquiry(link, conn, (&member, key)),
-            Frame::Refused { code, reason } => {
-                self.handle_relay_refusal(code, reason_of_relay(reason));
+            Frame::Refused { code, reason, kind } => {
+                self.handle_relay_refusal(code, reason_of_relay(Reason::received(kind, reason)));
             }
             Frame::Register(_)
             | Frame::Report(_)
@@ -292,7 +292,7 @@ impl Node {
         }
     }
 
-    fn handle_relay_refusal(&mut self, code: CloseCode, reason: String) {
+    fn handle_relay_refusal(&mut self, code: CloseCode, reason: Reason) {
         match code {
             CloseCode::Foreign | CloseCode::NameTaken | CloseCode::Rebound => {
                 self.enter_refused(reason);

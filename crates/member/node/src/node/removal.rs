@@ -7,10 +7,10 @@
 //!  at a relay that turns it away: the relay's inquiry ───────► a member ─► the notice
 //! ```
 
-use api::ErrorKind;
 use api::frame::{BootsAndTerms, Frame, MemberIdentity};
 use api::identity::{Boot, HistoryOrigin};
 use api::member_keys::PublicKey;
+use api::{ErrorKind, Reason};
 
 use super::Node;
 use crate::host::config::LinkId;
@@ -58,21 +58,25 @@ impl Node {
             return;
         }
         let newer = |how: &str| {
-            format!("{reason}. That cluster was {how}, so this directory may have newer changes")
+            let text = format!(
+                "{reason}. That cluster was {how}, so this directory may have newer changes"
+            );
+            (ErrorKind::RemovedAfterRollback, text)
         };
         let membership = &self.local.config.membership;
         let is_guest = membership.joins && !membership.is_permanent;
-        let reason = match self.rollback(sender, past) {
+        let (kind, text) = match self.rollback(sender, past) {
             _ if origin.forks > self.local.identity.origin().forks => {
                 newer("forced from one member's data")
             }
             Rollback::Happened => newer("rolled back to an older state"),
             Rollback::Unknown if is_guest => {
-                format!("{reason}. That cluster cannot show that it has all of this copy's changes")
+                let doubt = ". That cluster cannot show that it has all of this copy's changes";
+                (ErrorKind::RemovalUnverified, reason + doubt)
             }
-            Rollback::Unknown | Rollback::RuledOut => reason,
+            Rollback::Unknown | Rollback::RuledOut => (ErrorKind::MemberRemoved, reason),
         };
-        self.local.halt(reason);
+        self.local.halt_for(Reason { kind: Some(kind), text });
     }
 
     /// Whether the sender of a removal lacks something that this member has seen of the cluster.
@@ -102,9 +106,11 @@ impl Node {
 }
 
 /// The reason with which a relay's refusal stops this member. No host deletes a copy for it.
-pub(super) fn reason_of_relay(reason: String) -> String {
-    match ErrorKind::of(&reason) {
-        Some(ErrorKind::MemberRemoved) => UNCONFIRMED.into(),
+pub(super) fn reason_of_relay(reason: Reason) -> Reason {
+    match reason.kind {
+        Some(ErrorKind::MemberRemoved) => {
+            Reason::new(ErrorKind::RemovalUnverified, UNCONFIRMED.into())
+        }
         _ => reason,
     }
 }

@@ -275,6 +275,7 @@ impl Impostor {
             incarnation: peer.incarnation,
             boot: peer.boot,
             reason: "an impostor says so".into(),
+            kind: None,
             removed: true,
             by: Some(self.hello.me.boot),
             origin: None,

@@ -362,7 +362,7 @@ fn show_frame(frame: &Frame<'_>) -> String {
         },
         Frame::Rebound { reason } if reason.is_empty() => "Rebound".into(),
         Frame::Rebound { reason } => format!("Rebound not: {reason}"),
-        Frame::Refused { code, reason } => format!("Refused {code:?}: {reason}"),
+        Frame::Refused { code, reason, .. } => format!("Refused {code:?}: {reason}"),
         other => format!("{other:?}"),
     }
 }

@@ -15,8 +15,8 @@
 #[cfg(test)]
 mod tests;
 
-use api::ErrorKind;
 use api::report::{MemberReport, Role};
+use api::{ErrorKind, Reason};
 
 use crate::cluster::rules::card::as_sentence;
 use crate::page::rules::lifecycle::{Lifecycle, Phase};
@@ -101,8 +101,10 @@ impl GuestState {
         match (phase, report.map(|report| &report.role)) {
             _ if !inputs.may_host => Self::CannotRun,
             _ if inputs.is_superseded => Self::OtherCluster,
-            (Some(Phase::Halted(why) | Phase::Failed(why)), _)
-            | (_, Some(Role::Refused(why) | Role::Halted(why))) => Self::after_refusal(why),
+            (Some(Phase::Failed(why)), _) => Self::Refused(why.clone()),
+            (Some(Phase::Halted(why)), _) | (_, Some(Role::Refused(why) | Role::Halted(why))) => {
+                Self::after_refusal(why)
+            }
             _ if inputs.was_removed => Self::Removed,
             (Some(Phase::Lost), _) => Self::Refused("its data was in memory, and is lost".into()),
             (Some(Phase::Leaving | Phase::Stopped | Phase::Killed | Phase::Paused), _) => {
@@ -118,12 +120,12 @@ impl GuestState {
         }
     }
 
-    fn after_refusal(why: &str) -> Self {
-        match ErrorKind::of(why) {
+    fn after_refusal(why: &Reason) -> Self {
+        match why.kind {
             Some(kind) if kind.is_removal() => Self::Removed,
             Some(ErrorKind::ClusterReplaced) => Self::OtherCluster,
             Some(ErrorKind::InvitationExpired) => Self::InvitationEnded,
-            _ => Self::Refused(why.into()),
+            _ => Self::Refused(why.text.clone()),
         }
     }
 

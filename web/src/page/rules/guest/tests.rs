@@ -106,15 +106,15 @@ impl World {
         let (mut role, mut download) = (Role::Follower, None);
         if self.was_admitted() {
             if !self.is_offline && !self.members.contains(&member) {
-                let why = "the member has been permanently removed from the cluster";
-                return self.apply(MemberEvent::Halted(why.into()));
+                let why = Reason { kind: Some(ErrorKind::MemberRemoved), text: "gone".into() };
+                return self.apply(MemberEvent::Halted(why));
             }
         } else if self.is_offline || self.is_leaderless || self.tab.link.is_none() {
             self.directories.insert(member, Directory::default());
             role = Role::Waiting { awaited: Vec::new() };
         } else if self.tab.link != Some(self.valid_link) {
-            let why = "member 1 refuses it: the invitation was revoked, is used up or has expired";
-            role = Role::Refused(why.into());
+            let why = Reason { kind: Some(ErrorKind::InvitationExpired), text: "late".into() };
+            role = Role::Refused(why);
         } else {
             self.members.insert(member.clone());
             self.directories.insert(member, Directory { clusters: vec![ClusterId(self.cluster)] });

@@ -10,6 +10,7 @@
 //! A hello in an [initiation](crate::peers::noise) proves a key. The
 //! [roster](crate::peers::rosters) says whether that is the member's.
 
+use api::Reason;
 use api::cluster::Invitation;
 use api::frame::{Hello, MemberIdentity};
 use api::member_keys::{PublicKey, Trust};
@@ -46,12 +47,11 @@ impl Handshaker<'_> {
     /// member is not touched, and that member cannot read the answer.
     pub(super) fn refuse_impostor(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
         let reason = format!(
-            "member {} refuses it: its directory lacks the key of member {}, so it is another one \
-             or an older copy. Use the member's own directory, or remove the member and add it \
-             again",
-            self.identity.name(),
+            "its directory lacks the key of member {}, so it is another one or an older copy. Use \
+             the member's own directory, or remove the member and add it again",
             hello.me.name
         );
+        let reason = Reason::from(reason).given_by(self.identity.name());
         let refusal = refusal(self.identity, &hello.me, reason, None);
         self.send(link, (&hello.me.name, hello.key), &refusal)
     }

@@ -28,7 +28,7 @@ use api::cluster::Invitation;
 use api::frame::{Answer, BootsAndTerms, Hello, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
 use api::member_keys::{PublicKey, Roster, Trust};
-use api::{limits, noise};
+use api::{ErrorKind, Reason, limits, noise};
 use litemap::LiteMap;
 use wal::Record;
 
@@ -443,7 +443,7 @@ impl Handshaker<'_> {
         let name = hello.me.name.clone();
         let boot = hello.me.boot;
         if let Err(reason) = self.check(hello) {
-            return self.refuse(link, hello, &reason).into_iter().collect();
+            return self.refuse(link, hello, reason.into()).into_iter().collect();
         }
         let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
         if hello.client_urls.len() <= MAX_URLS {
@@ -474,7 +474,7 @@ impl Handshaker<'_> {
         }
         if answered && !accepted {
             if let Err(reason) = self.verify_proof(hello) {
-                return self.refuse(link, hello, &reason).into_iter().collect();
+                return self.refuse(link, hello, reason.into()).into_iter().collect();
             }
             return self.accept_boot(hello);
         }
@@ -563,11 +563,10 @@ impl Handshaker<'_> {
         Ok(())
     }
 
-    fn refuse(&mut self, link: LinkId, hello: &Hello, reason: &str) -> Option<Action> {
+    fn refuse(&mut self, link: LinkId, hello: &Hello, reason: Reason) -> Option<Action> {
         let peer = &hello.me;
         self.peers.forget(&peer.name, (peer.boot, link));
-        let reason = format!("member {} refuses it: {reason}", self.identity.name());
-        let refusal = refusal(self.identity, peer, reason, None);
+        let refusal = refusal(self.identity, peer, reason.given_by(self.identity.name()), None);
         self.send(link, (&peer.name, hello.key), &refusal)
     }
 
@@ -628,7 +627,7 @@ pub(crate) fn removal(
 pub(crate) fn refusal(
     identity: &Identity,
     peer: &MemberIdentity,
-    reason: String,
+    reason: Reason,
     past: Option<BootsAndTerms>,
 ) -> PeerBody<'static> {
     let by = Some(identity.boot());
@@ -636,7 +635,8 @@ pub(crate) fn refusal(
     PeerBody::Refused {
         incarnation: peer.incarnation,
         boot: peer.boot,
-        reason,
+        reason: reason.text,
+        kind: reason.kind,
         removed: past.is_some(),
         past,
         by,
@@ -661,12 +661,13 @@ pub(crate) fn admission<'a>(
 }
 
 /// The reason with which a removed member halts. Charts wait for etcd's sentence in it.
-pub(crate) fn removed_message(identity: &Identity) -> String {
+pub(crate) fn removed_message(identity: &Identity) -> Reason {
     let cluster = identity.formed().map_or(ClusterId(0), |(cluster, _)| cluster);
-    format!(
+    let text = format!(
         "the member has been permanently removed from the cluster {cluster}. To rejoin, give it an \
          empty data directory and add it again: etcdctl member add"
-    )
+    );
+    Reason::new(ErrorKind::MemberRemoved, text)
 }
 
 fn copied_directory() -> String {

@@ -5,6 +5,7 @@ use api::cluster::Invitation;
 use api::frame::{Hello, MemberIdentity};
 use api::identity::{Formation, RaftId};
 use api::limits;
+use api::{ErrorKind, Reason};
 
 use super::{Action, Handshaker, admission};
 use crate::host::config::LinkId;
@@ -59,7 +60,7 @@ impl Handshaker<'_> {
              first (etcdctl member remove {}), then add it again",
             taken.id
         );
-        self.refuse(link, hello, &reason)
+        self.refuse(link, hello, reason.into())
     }
 
     /// The claim of the member `id` by the sender of a hello, which has presented this invitation.
@@ -98,12 +99,16 @@ impl Handshaker<'_> {
             // A change that is not applied yet may add the invitation, or free the name.
             _ if !self.knows_members && (presented.is_none() || is_taken) => return None,
             None => {
-                "the invitation was revoked, is used up or has expired; ask for a new one".into()
+                let text =
+                    "the invitation was revoked, is used up or has expired; ask for a new one";
+                Reason::new(ErrorKind::InvitationExpired, text.into())
             }
             Some(_) if is_taken => {
-                format!("the cluster has a member {name} already; join with another name")
+                let text =
+                    format!("the cluster has a member {name} already; join with another name");
+                Reason::new(ErrorKind::NameTaken, text)
             }
-            Some(_) if self.is_full() => full_message(),
+            Some(_) if self.is_full() => full_message().into(),
             Some(invitation) => {
                 let peer_urls = match hello.peer_urls.as_slice() {
                     [] => vec![relay_url(name)],
@@ -117,7 +122,7 @@ impl Handshaker<'_> {
                 }));
             }
         };
-        self.refuse(link, hello, &reason)
+        self.refuse(link, hello, reason)
     }
 
     /// The open invitation whose key a hello proves.

@@ -36,7 +36,7 @@ impl Handshaker<'_> {
             // A refusal stops its receiver, which may serve with others of its release. Only a
             // leader knows that the majority needs none of them.
             false if is_proven && self.leads => {
-                let refusal = refusal(self.identity, &hello.me, reason.clone(), None);
+                let refusal = refusal(self.identity, &hello.me, reason.clone().into(), None);
                 self.send(link, (name, hello.key), &refusal)
             }
             false => None,

@@ -52,7 +52,7 @@ impl Handshaker<'_> {
             _ => theirs.mismatch(ours, hello.joins)?,
         };
         Some(match (is_formed, peer.formed.is_some()) {
-            (true, _) => self.refuse(link, hello, &reason).into_iter().collect(),
+            (true, _) => self.refuse(link, hello, reason.into()).into_iter().collect(),
             // This member may be the misconfigured one, so it does not refuse the peer. A formed
             // peer refuses this member.
             (false, false) if reason != ANOTHER_TOKEN => {
