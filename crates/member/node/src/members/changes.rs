@@ -177,14 +177,14 @@ pub(crate) fn disconnect_removed(local: &mut Local, state: &Replicated, raft: &R
     let peers = local.peers.by_name.values().filter_map(|peer| peer.raft);
     let ids: Vec<RaftId> = peers.filter(|id| state.members.is_removed(*id)).collect();
     for id in ids {
-        for (link, Handshake { identity, answered, key, .. }) in local.peers.disconnect_removed(id)
-        {
+        for (link, handshake) in local.peers.disconnect_removed(id) {
+            let Handshake { ref identity, key, .. } = handshake;
             let members = (&state.members, state.applied);
             // Only a member of the same history answers.
-            let is_ours =
-                answered || may_notify_removed(&local.identity, &local.peers, members, link);
+            let is_ours = handshake.is_answered()
+                || may_notify_removed(&local.identity, &local.peers, members, link);
             if is_ours && state.members.may_confirm_removal(me) {
-                let removal = removal(&local.identity, &identity, (raft, state.applied));
+                let removal = removal(&local.identity, identity, (raft, state.applied));
                 local.send_by_name(link, (&identity.name, key), &removal);
             }
         }

@@ -129,7 +129,7 @@ impl Node {
         let from = hello.me.name.as_str();
         let is_verified = |node: &mut Self| {
             let handshake = node.local.peers.handshake(from, (hello.me.boot, link));
-            handshake.is_some_and(|handshake| handshake.is_verified)
+            handshake.is_some_and(|handshake| handshake.is_verified())
         };
         let was_verified = is_verified(self);
         if self.local.peers.is_direct(link) {

@@ -4,7 +4,7 @@ use api::frame::MemberIdentity;
 use api::identity::{Boot, RaftId};
 use api::noise::OrderedSession;
 
-use super::Peers;
+use super::{Handshake, Peers};
 use crate::clock::Time;
 use crate::host::config::{LinkId, LinkKind};
 
@@ -106,7 +106,7 @@ impl Peers {
         let peer = self.by_name.get(&remote.0);
         let is_verified = |link: LinkId| {
             peer.and_then(|peer| peer.handshakes.get(&(remote.1, link)))
-                .is_some_and(|h| h.is_verified)
+                .is_some_and(Handshake::is_verified)
         };
         let mut replaced = Vec::new();
         for (other, state) in self.links.iter_mut().filter(|(other, _)| **other != link) {

@@ -71,12 +71,12 @@ impl Peer {
     /// Whether a handshake needs no further hello for now.
     pub(crate) fn is_settled(&self, (boot, _): Path, handshake: &Handshake) -> bool {
         let is_up = self.active.as_ref().is_some_and(|it| it.accepts_us && it.boot == boot);
-        is_up && handshake.is_verified || handshake.opening == Opening::Deferred
+        is_up && handshake.is_verified() || handshake.opening == Opening::Deferred
     }
 
     /// The newest handshake with a boot that has reported that it belongs to no cluster yet.
     pub(crate) fn unformed(&self) -> Option<&Handshake> {
-        self.handshakes.values().rev().find(|handshake| handshake.unformed)
+        self.handshakes.values().rev().find(|handshake| handshake.is_unformed())
     }
 
     /// The best link with a verified handshake to a boot. Prefers a direct link, then the newest.
@@ -84,7 +84,7 @@ impl Peer {
         let active = self.active.as_ref().filter(|active| active.boot == peer_boot);
         let paths = self.handshakes.iter().filter(|((boot, _), h)| {
             *boot == peer_boot
-                && h.is_verified
+                && h.is_verified()
                 && active.is_none_or(|active| h.key == Some(active.key))
         });
         let best = paths.max_by_key(|((_, link), h)| (h.direct, *link));
@@ -98,7 +98,7 @@ impl Peer {
         let Some(active) = self.active.as_mut().filter(|active| active.link != link) else {
             return;
         };
-        let is_usable = |h: &&Handshake| h.is_verified && h.key == Some(active.key);
+        let is_usable = |h: &&Handshake| h.is_verified() && h.key == Some(active.key);
         let verified = |link| self.handshakes.get(&(active.boot, link)).filter(is_usable);
         let new = verified(link);
         let old = verified(active.link);

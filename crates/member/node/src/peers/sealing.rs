@@ -5,7 +5,7 @@ use api::frame::{Frame, Route};
 use api::identity::{ClusterId, RaftId};
 use api::member_keys::{PublicKey, Trust};
 
-use super::{Path, Peers};
+use super::Peers;
 use crate::clock::Time;
 use crate::host::config::{LinkId, LinkKind};
 use crate::peers::channel::PlainFrame;
@@ -157,15 +157,6 @@ impl Peers {
         self.by_name.get(name)?.unformed()?.key
     }
 
-    /// Records the key in a peer's hello. What the owner of another key has answered is void.
-    pub(crate) fn set_peer_key(&mut self, name: &str, path: Path, key: PublicKey, is_proven: bool) {
-        let Some(handshake) = self.handshake(name, path) else { return };
-        if handshake.key != Some(key) {
-            handshake.reset(handshake.challenge);
-        }
-        (handshake.key, handshake.is_proven) = (Some(key), is_proven);
-    }
-
     /// Applies a new roster: ends the exchange with the peers of `cluster` that it does not trust,
     /// and repeats the open handshakes at once. Members that `were_removed` are told so first.
     pub(crate) fn apply_roster(
@@ -188,12 +179,11 @@ impl Peers {
             for ((_, link), handshake) in peer.handshakes.iter_mut() {
                 let formed = handshake.identity.formed.filter(|(theirs, _)| *theirs == cluster);
                 let Some((_, id)) = formed else { continue };
-                if handshake.answered && !handshake.key.is_some_and(|it| is_trusted(id, it, *link))
-                {
-                    handshake.reset(noise.entropy.number());
-                    (handshake.key, handshake.is_proven) = (None, false);
+                let has_trusted_key = handshake.key.is_some_and(|it| is_trusted(id, it, *link));
+                if handshake.is_answered() && !has_trusted_key {
+                    handshake.distrust(noise.entropy.number());
                 }
-                if !handshake.answered && handshake.is_proven {
+                if handshake.is_proven() && !handshake.is_answered() {
                     (handshake.hello_sent_at, handshake.retries) = (Time::default(), 0);
                 }
             }

@@ -8,6 +8,8 @@ use api::noise::{Entropy, StaticKeys};
 use super::*;
 use crate::host::config::LinkKind;
 
+const KEY: PublicKey = PublicKey([1; 32]);
+
 fn peers_with_handshake(formed: Option<(ClusterId, RaftId)>) -> Peers {
     let mut peers =
         Peers::new([&"2".to_string()].into_iter(), None, Noise::new(Entropy::seeded(1), 0));
@@ -27,19 +29,24 @@ fn begin(peers: &mut Peers, link: LinkId, counter: u64) -> &mut Handshake {
     peers.handshake("2", (boot, link)).expect("it has begun")
 }
 
+fn verify(handshake: &mut Handshake) {
+    handshake.prove(KEY);
+    handshake.verify(false);
+}
+
 #[test]
 fn only_a_verified_handshake_carries_the_frames_of_a_boot() {
     let mut peers = peers_with_handshake(None);
-    let key = Some(PublicKey([1; 32]));
     let boot = Boot { counter: 1, nonce: 9 };
     peers.link_up(2, LinkKind::Peer);
     // A stranger has answered before this member had a cluster.
-    begin(&mut peers, 2, 1).answered = true;
+    let stranger = begin(&mut peers, 2, 1);
+    stranger.prove(PublicKey([2; 32]));
+    stranger.answer(false);
     assert_eq!(peers.accept("2", boot), None);
-    let real = begin(&mut peers, 1, 1);
-    (real.answered, real.is_verified, real.key) = (true, true, key);
+    verify(begin(&mut peers, 1, 1));
     assert_eq!(peers.accept("2", boot), Some(1));
-    assert_eq!(peers.key_of(RaftId(3)), key);
+    assert_eq!(peers.key_of(RaftId(3)), Some(KEY));
     assert_eq!(peers.link_down(1), [RaftId(3)], "the stranger's link is no fallback");
 }
 
@@ -49,12 +56,14 @@ fn a_direct_link_replaces_a_verified_one_only_once_it_is_verified() {
     for link in [2, 3] {
         peers.link_up(link, LinkKind::Peer);
         let handshake = begin(&mut peers, link, 1);
-        handshake.is_verified = link == 2;
+        if link == 2 {
+            verify(handshake);
+        }
         let identity = handshake.identity.clone();
         peers.set_remote(link, &identity);
     }
     assert_eq!(peers.take_replaced(3), [0; 0]);
-    begin(&mut peers, 3, 1).is_verified = true;
+    verify(begin(&mut peers, 3, 1));
     assert_eq!(peers.take_replaced(3), [2]);
 }
 

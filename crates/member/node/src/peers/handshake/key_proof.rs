@@ -61,9 +61,9 @@ impl Handshaker<'_> {
         let name = &hello.me.name;
         let path = (hello.me.boot, link);
         let key = hello.key?;
-        if !self.peers.handshake(name, path).is_some_and(|handshake| handshake.is_proven) {
+        if !self.peers.handshake(name, path).is_some_and(|handshake| handshake.is_proven()) {
             self.peers.begin_handshake(link, hello.me.clone());
-            self.peers.set_peer_key(name, path, key, false);
+            self.peers.handshake(name, path)?.introduce(key);
         }
         let handshake = self.peers.handshake(name, path).filter(|known| known.key == Some(key))?;
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));

@@ -206,7 +206,7 @@ impl Handshaker<'_> {
             answer,
             accepted,
             // Report the handshake as done only if the peer has also answered on this link.
-            knows_accepted: accepts_us && handshake.is_verified,
+            knows_accepted: accepts_us && handshake.is_verified(),
             level: self.level,
             origin: self.identity.formed().map(|_| self.identity.origin()),
             backup: self.identity.backup(),
@@ -230,7 +230,7 @@ impl Handshaker<'_> {
         self.end_deferrals();
         let is_invited = self.is_joining() && self.invitation.is_some();
         let backoff = |handshake: &Handshake| {
-            let is_queued = handshake.awaits_admission || is_invited && handshake.answered;
+            let is_queued = handshake.awaits_admission || is_invited && handshake.is_answered();
             let least = if is_queued { QUEUED_BACKOFF_STEPS } else { 0 };
             RETRY_MS << handshake.retries.clamp(least, RETRY_BACKOFF_STEPS)
         };
@@ -286,7 +286,7 @@ impl Handshaker<'_> {
         // A boot stays formed, so such a hello is late. It would end the handshake on this link,
         // on which the peer would go on sending.
         if hello.me.formed.is_none()
-            && (is_active || peer.handshakes.get(&path).is_some_and(|h| h.is_verified))
+            && (is_active || peer.handshakes.get(&path).is_some_and(Handshake::is_verified))
         {
             return Vec::new();
         }
@@ -307,7 +307,7 @@ impl Handshaker<'_> {
         if is_introduction {
             return self.handle_introduction(link, hello).into_iter().collect();
         }
-        self.peers.set_peer_key(name, path, key, true);
+        self.peers.prove_key(name, path, key);
         if let Some(actions) = self.check_beginning(link, hello) {
             return actions;
         }
@@ -315,7 +315,7 @@ impl Handshaker<'_> {
             return vec![Action::AskRoster];
         }
         self.peers.begin_handshake(link, hello.me.clone());
-        self.peers.set_peer_key(name, path, key, true);
+        self.peers.prove_key(name, path, key);
         self.peers.handshake(name, path).into_iter().for_each(|it| it.retries = 0);
         match (hello.me.formed, self.identity.formation().is_some()) {
             (None, false) => self.record_hello(link, hello, true).into_iter().collect(),
@@ -428,13 +428,16 @@ impl Handshaker<'_> {
         let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
         let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
-        handshake.answered |= answered;
-        handshake.unformed = unformed && answered && !hello.joins && may_form;
+        match answered {
+            true => handshake.answer(unformed && !hello.joins && may_form),
+            false => handshake.miss_answer(),
+        }
         handshake.level = hello.level;
         if unformed && answered && may_form {
             // Drop the unformed handshakes of other directories with the same name.
             let incarnation = hello.me.incarnation;
-            peer.handshakes.retain(|_, h| h.identity.incarnation == incarnation || !h.unformed);
+            peer.handshakes
+                .retain(|_, h| h.identity.incarnation == incarnation || !h.is_unformed());
         }
         (is_new || !answered).then(|| self.send_hello(&hello.me.name, path)).flatten()
     }
@@ -463,12 +466,12 @@ impl Handshaker<'_> {
         let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         let accepts_us = hello.accepted == Some(self.identity.boot());
-        handshake.answered |= answered;
-        handshake.is_verified |= answered;
-        handshake.accepts_us |= accepts_us && answered;
+        if answered {
+            handshake.verify(accepts_us);
+        }
         handshake.level = hello.level;
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
-            active.accepts_us |= handshake.accepts_us;
+            active.accepts_us |= handshake.accepts_us();
             // The peer may have moved to another link: use the one on which its hello arrived.
             peer.prefer_link(link);
         }

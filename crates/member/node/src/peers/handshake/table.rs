@@ -3,6 +3,7 @@
 
 use api::frame::MemberIdentity;
 use api::identity::{Boot, ClusterId, RaftId};
+use api::member_keys::PublicKey;
 use litemap::LiteMap;
 
 use crate::clock::Time;
@@ -31,18 +32,25 @@ impl Peers {
         let (key, is_announced) = known.map_or((None, false), |h| (h.key, h.is_announced));
         // A stranger's hellos displace nothing on other links, and first each other.
         let on_link = || peer.handshakes.iter().filter(|((_, other), _)| *other == link);
-        let weakest = on_link().min_by_key(|(path, h)| (h.is_verified, h.is_announced, **path));
+        let weakest = on_link().min_by_key(|(path, h)| (h.is_verified(), h.is_announced, **path));
         if let Some((&weakest, _)) = weakest.filter(|_| on_link().count() >= MAX_HANDSHAKES) {
             peer.handshakes.remove(&weakest);
         }
-        let begun = Handshake::new(identity, key, self.noise.entropy.number());
-        let handshake = Handshake { direct, is_announced, ..begun };
+        let mut handshake = Handshake::new(identity, key, self.noise.entropy.number());
+        (handshake.direct, handshake.is_announced) = (direct, is_announced);
         peer.handshakes.insert(path, handshake);
         true
     }
 
     pub(crate) fn handshake(&mut self, name: &str, path: Path) -> Option<&mut Handshake> {
         self.by_name.get_mut(name)?.handshakes.get_mut(&path)
+    }
+
+    /// Records the key that a hello has proven, if its sender has a handshake.
+    pub(crate) fn prove_key(&mut self, name: &str, path: Path, key: PublicKey) {
+        if let Some(handshake) = self.handshake(name, path) {
+            handshake.prove(key);
+        }
     }
 
     /// Activates a boot that has proven its identity. Returns the link for its frames, if it is
@@ -55,9 +63,9 @@ impl Peers {
             return Some(active.link);
         }
         let is_proof =
-            |boot: Boot, h: &Handshake| boot == peer_boot && h.is_verified && h.key == Some(key);
+            |boot: Boot, h: &Handshake| boot == peer_boot && h.is_verified() && h.key == Some(key);
         let handshakes = || peer.handshakes.iter().filter(|((boot, _), h)| is_proof(*boot, h));
-        let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us);
+        let accepts_us = handshakes().any(|(_, handshake)| handshake.accepts_us());
         let level = handshakes().map(|(_, handshake)| handshake.level).max().unwrap_or_default();
         if let Some((_, id)) = handshakes().find_map(|(_, handshake)| handshake.identity.formed) {
             // Take the raft id from the handshake: the name may belong to a new member that is not
@@ -111,7 +119,7 @@ impl Peers {
     ) -> Option<RaftId> {
         let peer = self.by_name.get_mut(&identity.name)?;
         // No relay reports the end of the boots that a client has only named in its hellos.
-        peer.handshakes.retain(|(_, on), h| *on != link || h.is_announced || h.is_verified);
+        peer.handshakes.retain(|(_, on), h| *on != link || h.is_announced || h.is_verified());
         peer.remove_link((identity.boot, link))
     }
 
@@ -148,13 +156,13 @@ impl Peers {
     /// Whether a peer has proven itself as a member on this link.
     pub(crate) fn is_verified(&self, link: LinkId) -> bool {
         let mut handshakes = self.by_name.values().flat_map(|peer| peer.handshakes.iter());
-        handshakes.any(|((_, on), handshake)| *on == link && handshake.is_verified)
+        handshakes.any(|((_, on), handshake)| *on == link && handshake.is_verified())
     }
 
     /// The connected peers that belong to no cluster yet, each with the newest link to it.
     pub(crate) fn unformed(&self) -> Vec<(String, LinkId)> {
         let newest = |peer: &Peer| {
-            peer.handshakes.iter().rfind(|(_, h)| h.unformed).map(|((_, link), _)| *link)
+            peer.handshakes.iter().rfind(|(_, h)| h.is_unformed()).map(|((_, link), _)| *link)
         };
         let peers = self.by_name.iter();
         peers.filter_map(|(name, peer)| Some((name.clone(), newest(peer)?))).collect()
