@@ -163,6 +163,15 @@ impl Identity {
         Ok((identity, records))
     }
 
+    /// The first boot of an empty directory.
+    #[cfg(test)]
+    pub(crate) fn unformed(name: &str) -> Self {
+        let names = Names { name: name.into(), ..Names::default() };
+        let mut boots = Boots::default();
+        boots.add(1, 1, false);
+        Self { names, formed: None, backup: 0, boots, known_boots: KnownBoots::default() }
+    }
+
     pub(crate) fn name(&self) -> &str {
         &self.names.name
     }

@@ -20,7 +20,7 @@ impl Node {
     /// of the peer are closed, verified ones only after the handshake.
     pub(super) fn identify_peer(&mut self, link: LinkId, identity: MemberIdentity) {
         self.record_cluster_of(&identity.name, identity.formed.map(|(cluster, _)| cluster));
-        let mut handshaker = self.handshaker();
+        let handshaker = self.handshaker();
         if handshaker.was_removed(&identity) && handshaker.may_notify_removed(link) {
             return self.handle_present(link, identity);
         }
@@ -31,6 +31,7 @@ impl Node {
             let reason = handshaker.refusal_reason(&identity.name);
             return self.local.close(link, CloseCode::Foreign, reason);
         }
+        self.local.peers.add_unknown_peer(&identity.name);
         self.local.peers.set_remote(link, &identity);
         self.close_replaced(link);
         self.handle_present(link, identity);

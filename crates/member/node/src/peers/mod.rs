@@ -126,14 +126,16 @@ impl Peers {
         self.remove_unknown_peers();
     }
 
+    /// Whether a peer is in the table of peers, or fits into it.
+    pub(crate) fn has_room_for(&self, name: &str) -> bool {
+        self.by_name.contains_key(name) || self.by_name.len() < MAX_PEERS
+    }
+
     /// Adds an unknown peer, so that it can get a handshake, unless there are too many.
-    pub(crate) fn add_unknown_peer(&mut self, name: &str) -> bool {
-        let known = self.by_name.contains_key(name);
-        let admitted = !known && self.by_name.len() < MAX_PEERS;
-        if admitted {
+    pub(crate) fn add_unknown_peer(&mut self, name: &str) {
+        if !self.by_name.contains_key(name) && self.has_room_for(name) {
             self.by_name.insert(name.to_owned(), Peer::default());
         }
-        known || admitted
     }
 
     /// Forgets the peers that are neither members nor connected.

@@ -14,8 +14,8 @@ impl Handshaker<'_> {
     }
 
     /// Whether to start a handshake with a peer: it is a member, is about to become one, or has
-    /// joined by a log entry that this member lacks. Adds an unknown peer to the table of peers.
-    pub(crate) fn may_handshake(&mut self, identity: &MemberIdentity) -> bool {
+    /// joined by a log entry that this member lacks.
+    pub(crate) fn may_handshake(&self, identity: &MemberIdentity) -> bool {
         if identity.name == self.identity.name() {
             return false;
         }
@@ -25,21 +25,21 @@ impl Handshaker<'_> {
             (None, formed) => self.joins && formed.is_some(),
         };
         match may_be_member {
-            true => self.peers.add_unknown_peer(&identity.name),
+            true => self.peers.has_room_for(&identity.name),
             false => self.peers.by_name.contains_key(&identity.name),
         }
     }
 
     /// Whether a peer presents an invitation. It then gets an answer, even if the invitation is no
     /// longer valid.
-    pub(super) fn is_invited(&mut self, hello: &Hello) -> bool {
+    pub(super) fn is_invited(&self, hello: &Hello) -> bool {
         let name = hello.me.name.as_str();
         let formed = hello.me.formed;
         let has_invitation = !hello.invitation.is_empty() && formed.is_none();
         has_invitation
             && self.identity.formed().is_some()
             && name != self.identity.name()
-            && self.peers.add_unknown_peer(name)
+            && self.peers.has_room_for(name)
     }
 
     /// The message for a peer of another cluster, if this cluster was converted from etcd. The

@@ -57,10 +57,14 @@ impl Handshaker<'_> {
     }
 
     /// Answers a hello that names a key without proving it.
-    pub(super) fn handle_introduction(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
+    pub(super) fn handle_introduction(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        key: PublicKey,
+    ) -> Option<Action> {
         let name = &hello.me.name;
         let path = (hello.me.boot, link);
-        let key = hello.key?;
         if !self.peers.handshake(name, path).is_some_and(|handshake| handshake.is_proven()) {
             self.peers.begin_handshake(link, hello.me.clone());
             self.peers.handshake(name, path)?.introduce(key);

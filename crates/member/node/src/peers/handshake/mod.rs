@@ -12,6 +12,8 @@
 //!  formed          │ answer; it sends the list      │ check boots and log; accept
 //! ```
 //!
+//! Each hello gets a [verdict], which may advance the [state] of its handshake.
+//!
 //! An unformed peer that was added later, or that presents an invitation, is not in the list. The
 //! leader proposes a [`Claim`] for it, and the peer is admitted once that is committed.
 
@@ -23,18 +25,21 @@ mod old_release;
 mod origin;
 pub(super) mod state;
 mod table;
+#[cfg(test)]
+mod tests;
+mod verdict;
 
 use api::cluster::Invitation;
 use api::frame::{Answer, BootsAndTerms, Hello, MemberIdentity, PeerBody, Route};
 use api::identity::{Boot, ClusterId, Formation, Incarnation, InitialMember, RaftId};
-use api::member_keys::{PublicKey, Roster, Trust};
+use api::member_keys::{PublicKey, Roster};
 use api::{ErrorKind, Reason, limits, noise};
 use litemap::LiteMap;
 use wal::Record;
 
 pub(crate) use self::newcomers::longest_absent;
-use self::old_release::supported_key;
 pub(crate) use self::origin::may_notify_removed;
+use self::verdict::Verdict;
 use crate::clock::Time;
 use crate::consensus::raft_node::RaftNode;
 use crate::host::config::{LinkId, Urls};
@@ -143,6 +148,7 @@ impl Handshaker<'_> {
         if is_refused || !self.may_handshake(&identity) {
             return None;
         }
+        self.peers.add_unknown_peer(&identity.name);
         let name = identity.name.clone();
         let boot = identity.boot;
         let defers = self.defers(link, &identity);
@@ -261,71 +267,65 @@ impl Handshaker<'_> {
         hello: &Hello,
         is_proven: bool,
     ) -> Vec<Action> {
-        let is_introduction = !is_proven;
-        let other_history = self.other_history(hello);
-        let is_ours = other_history.is_none() && !is_introduction;
-        if self.was_removed(&hello.me) && (is_ours || self.may_notify_removed(link)) {
-            let notice = self.removal_notice(link, &hello.me, hello.key);
-            return notice.map(|frame| Action::Send(link, frame)).into_iter().collect();
-        }
-        if !self.may_handshake(&hello.me) && !self.is_invited(hello) {
-            return Vec::new();
-        }
-        if hello.to.is_some_and(|boot| boot != self.identity.boot()) {
-            return Vec::new();
-        }
-        let Some(key) = supported_key(hello) else {
-            return self.refuse_old_release(link, hello, is_proven);
-        };
         let name = hello.me.name.as_str();
-        let Some(peer) = self.peers.by_name.get(name) else { return Vec::new() };
         let path = (hello.me.boot, link);
-        let active = peer.active.as_ref().filter(|active| active.boot == hello.me.boot);
-        let is_active = active.is_some();
-        let active_key = active.map(|active| active.key);
-        // A boot stays formed, so such a hello is late. It would end the handshake on this link,
-        // on which the peer would go on sending.
-        if hello.me.formed.is_none()
-            && (is_active || peer.handshakes.get(&path).is_some_and(Handshake::is_verified))
-        {
-            return Vec::new();
+        let verdict = self.judge(link, hello, is_proven);
+
+        // The table of peers is bounded, so only those that may get a handshake enter it.
+        if !matches!(verdict, Verdict::Removed | Verdict::Stranger) {
+            self.peers.add_unknown_peer(name);
         }
-        if let Some(reason) = other_history {
-            if !is_active || is_proven && active_key == Some(key) {
-                self.peers.forget(name, path);
+
+        let action = match verdict {
+            Verdict::Stranger | Verdict::ForAnotherBoot | Verdict::Late | Verdict::ChangedKey => {
+                None
             }
-            return vec![Action::Close(link, reason)];
-        }
-        let trust = self.trust(link, &hello.me, key);
-        if trust == Trust::Impostor {
-            return self.refuse_impostor(link, hello).into_iter().collect();
-        }
-        // A boot keeps its key.
-        if is_active && active_key != Some(key) {
-            return Vec::new();
-        }
-        if is_introduction {
-            return self.handle_introduction(link, hello).into_iter().collect();
-        }
-        self.peers.prove_key(name, path, key);
-        if let Some(actions) = self.check_beginning(link, hello) {
-            return actions;
-        }
-        if trust == Trust::Unknown {
-            return vec![Action::AskRoster];
-        }
-        self.peers.begin_handshake(link, hello.me.clone());
-        self.peers.prove_key(name, path, key);
-        self.peers.handshake(name, path).into_iter().for_each(|it| it.retries = 0);
-        match (hello.me.formed, self.identity.formation().is_some()) {
-            (None, false) => self.record_hello(link, hello, true).into_iter().collect(),
-            (Some(_), false) => {
+            Verdict::Removed => {
+                let notice = self.removal_notice(link, &hello.me, hello.key);
+                notice.map(|frame| Action::Send(link, frame))
+            }
+            Verdict::OldRelease(rejection) => {
+                return self.reject_old_release(link, hello, rejection);
+            }
+            Verdict::OtherHistory { reason, ends_handshake } => {
+                if ends_handshake {
+                    self.peers.forget(name, path);
+                }
+                Some(Action::Close(link, reason))
+            }
+            Verdict::Impostor => self.refuse_impostor(link, hello),
+            Verdict::Introduction(key) => self.handle_introduction(link, hello, key),
+            Verdict::OtherBeginning { key, rejection, reason } => {
+                self.peers.prove_key(name, path, key);
+                self.reject_beginning(link, hello, rejection, reason)
+            }
+            Verdict::NotInRoster(key) => {
+                self.peers.prove_key(name, path, key);
+                Some(Action::AskRoster)
+            }
+            Verdict::BothUnformed(key) => {
+                self.peers.continue_handshake(link, &hello.me, key);
+                self.record_hello(link, hello, true)
+            }
+            Verdict::FormedPeer(key) => {
+                self.peers.continue_handshake(link, &hello.me, key);
                 self.peers.next_greeting_at = None;
-                self.record_hello(link, hello, false).into_iter().collect()
+                self.record_hello(link, hello, false)
             }
-            (None, true) => self.handle_unformed_peer(link, hello).into_iter().collect(),
-            (Some(_), true) => self.both_formed(link, hello),
-        }
+            Verdict::Newcomer(key) => {
+                self.peers.continue_handshake(link, &hello.me, key);
+                self.handle_unformed_peer(link, hello)
+            }
+            Verdict::WrongDirectory { key, reason } => {
+                self.peers.continue_handshake(link, &hello.me, key);
+                self.refuse(link, hello, reason.into())
+            }
+            Verdict::Member(key) => {
+                self.peers.continue_handshake(link, &hello.me, key);
+                return self.handle_member(link, hello);
+            }
+        };
+        action.into_iter().collect()
     }
 
     fn is_joining(&self) -> bool {
@@ -442,12 +442,10 @@ impl Handshaker<'_> {
         (is_new || !answered).then(|| self.send_hello(&hello.me.name, path)).flatten()
     }
 
-    fn both_formed(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
+    /// Handles the hello of a member of this cluster, and accepts its boot once it has answered.
+    fn handle_member(&mut self, link: LinkId, hello: &Hello) -> Vec<Action> {
         let name = hello.me.name.clone();
         let boot = hello.me.boot;
-        if let Err(reason) = self.check(hello) {
-            return self.refuse(link, hello, reason.into()).into_iter().collect();
-        }
         let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
         if hello.client_urls.len() <= MAX_URLS {
             peer.client_urls.clone_from(&hello.client_urls);

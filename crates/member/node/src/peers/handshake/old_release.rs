@@ -7,6 +7,7 @@
 use api::frame::Hello;
 use api::member_keys::PublicKey;
 
+use super::verdict::Rejection;
 use super::{Action, Handshaker, refusal};
 use crate::host::config::LinkId;
 
@@ -16,13 +17,25 @@ pub(super) fn supported_key(hello: &Hello) -> Option<PublicKey> {
 }
 
 impl Handshaker<'_> {
-    /// Answers a hello that has no [`supported_key`]. `is_proven` says whether its sender has
-    /// proven the key in it.
-    pub(super) fn refuse_old_release(
+    /// How to turn away a hello that has no [`supported_key`]. `is_proven` says whether its sender
+    /// has proven the key in it.
+    pub(super) fn judge_old_release(&self, link: LinkId, is_proven: bool) -> Rejection {
+        match self.peers.is_direct(link) {
+            true if self.peers.is_verified(link) => Rejection::Ignore,
+            true => Rejection::Close,
+            // A refusal stops its receiver, which may serve with others of its release. Only a
+            // leader knows that the majority needs none of them.
+            false if is_proven && self.leads => Rejection::Refuse,
+            false => Rejection::Ignore,
+        }
+    }
+
+    /// Turns away the sender of such a hello, and tells the operator.
+    pub(super) fn reject_old_release(
         &mut self,
         link: LinkId,
         hello: &Hello,
-        is_proven: bool,
+        rejection: Rejection,
     ) -> Vec<Action> {
         let name = &hello.me.name;
         let reason = format!(
@@ -30,16 +43,13 @@ impl Handshaker<'_> {
              stop all such members and start them with the newest release, or reload their pages. \
              Their data is kept"
         );
-        let answer = match self.peers.is_direct(link) {
-            true if self.peers.is_verified(link) => None,
-            true => Some(Action::Close(link, reason.clone())),
-            // A refusal stops its receiver, which may serve with others of its release. Only a
-            // leader knows that the majority needs none of them.
-            false if is_proven && self.leads => {
+        let answer = match rejection {
+            Rejection::Ignore => None,
+            Rejection::Close => Some(Action::Close(link, reason.clone())),
+            Rejection::Refuse => {
                 let refusal = refusal(self.identity, &hello.me, reason.clone().into(), None);
                 self.send(link, (name, hello.key), &refusal)
             }
-            false => None,
         };
         answer.into_iter().chain([Action::Warn(reason)]).collect()
     }

@@ -14,6 +14,7 @@
 use api::frame::Hello;
 use api::identity::Formation;
 
+use super::verdict::Rejection;
 use super::{Action, Handshaker};
 use crate::formation::beginning::{ANOTHER_TOKEN, Beginning};
 use crate::host::config::LinkId;
@@ -39,8 +40,8 @@ impl Handshaker<'_> {
         })
     }
 
-    /// The actions that end a handshake, if the peer has another name, token or backup.
-    pub(super) fn check_beginning(&mut self, link: LinkId, hello: &Hello) -> Option<Vec<Action>> {
+    /// How and why to turn away a peer, if it has another name, token or backup.
+    pub(super) fn judge_beginning(&self, hello: &Hello) -> Option<(Rejection, String)> {
         let theirs = Beginning { token: &hello.token, backup: hello.backup };
         let ours = self.beginning();
         let peer = &hello.me;
@@ -51,19 +52,35 @@ impl Handshaker<'_> {
             (false, false) if self.joins => return None,
             _ => theirs.mismatch(ours, hello.joins)?,
         };
-        Some(match (is_formed, peer.formed.is_some()) {
-            (true, _) => self.refuse(link, hello, reason.into()).into_iter().collect(),
+        let rejection = match (is_formed, peer.formed.is_some()) {
+            (true, _) => Rejection::Refuse,
             // This member may be the misconfigured one, so it does not refuse the peer. A formed
             // peer refuses this member.
-            (false, false) if reason != ANOTHER_TOKEN => {
-                let name = &peer.name;
+            (false, false) if reason != ANOTHER_TOKEN => Rejection::Close,
+            (false, _) => Rejection::Ignore,
+        };
+        Some((rejection, reason))
+    }
+
+    /// Turns away a peer that has another beginning.
+    pub(super) fn reject_beginning(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        rejection: Rejection,
+        reason: String,
+    ) -> Option<Action> {
+        match rejection {
+            Rejection::Ignore => None,
+            Rejection::Close => {
+                let name = &hello.me.name;
                 let me = self.identity.name();
                 let text =
                     format!("member {name} cannot form a cluster with member {me}: {reason}");
-                vec![Action::Close(link, text)]
+                Some(Action::Close(link, text))
             }
-            (false, _) => Vec::new(),
-        })
+            Rejection::Refuse => self.refuse(link, hello, reason.into()),
+        }
     }
 
     /// Why this directory cannot be an initial member of the cluster with this list.

@@ -53,6 +53,20 @@ impl Peers {
         }
     }
 
+    /// Begins or continues the handshake with a peer whose hello has proven this key.
+    pub(crate) fn continue_handshake(
+        &mut self,
+        link: LinkId,
+        peer: &MemberIdentity,
+        key: PublicKey,
+    ) {
+        self.begin_handshake(link, peer.clone());
+        if let Some(handshake) = self.handshake(&peer.name, (peer.boot, link)) {
+            handshake.prove(key);
+            handshake.retries = 0;
+        }
+    }
+
     /// Activates a boot that has proven its identity. Returns the link for its frames, if it is
     /// still reachable.
     pub(crate) fn accept(&mut self, name: &str, peer_boot: Boot) -> Option<LinkId> {
