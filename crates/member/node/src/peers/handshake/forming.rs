@@ -98,30 +98,28 @@ impl Handshaker<'_> {
     }
 
     /// Records a hello while this member is unformed, and greets back if the peer needs it.
-    pub(super) fn record_hello(
-        &mut self,
-        link: LinkId,
-        hello: &Hello,
-        unformed: bool,
-    ) -> Option<Action> {
+    pub(super) fn record_hello(&mut self, link: LinkId, hello: &Hello) -> Option<Action> {
         let path = (hello.me.boot, link);
-        let may_form = self.may_form_by(link, &hello.me.name);
+        let may_form = hello.me.formed.is_none() && self.may_form_by(link, &hello.me.name);
         let peer = self.peers.by_name.get_mut(&hello.me.name)?;
         let handshake = peer.handshakes.get_mut(&path)?;
+
         let answered = hello.answer.is_some_and(|answer| answer.challenge == handshake.challenge);
         let is_new = handshake.peer_challenge != Some((hello.challenge, hello.seen_counter));
         handshake.peer_challenge = Some((hello.challenge, hello.seen_counter));
         match answered {
-            true => handshake.answer(unformed && !hello.joins && may_form),
+            true => handshake.answer(may_form && !hello.joins),
             false => handshake.miss_answer(),
         }
         handshake.level = hello.level;
-        if unformed && answered && may_form {
+
+        if answered && may_form {
             // Drop the unformed handshakes of other directories with the same name.
             let incarnation = hello.me.incarnation;
             peer.handshakes
                 .retain(|_, h| h.identity.incarnation == incarnation || !h.is_unformed());
         }
-        (is_new || !answered).then(|| self.send_hello(&hello.me.name, path)).flatten()
+
+        if is_new || !answered { self.send_hello(&hello.me.name, path) } else { None }
     }
 }

@@ -166,12 +166,12 @@ impl Handshaker<'_> {
             }
             Verdict::BothUnformed(key) => {
                 self.peers.continue_handshake(link, &hello.me, key);
-                self.record_hello(link, hello, true)
+                self.record_hello(link, hello)
             }
             Verdict::FormedPeer(key) => {
                 self.peers.continue_handshake(link, &hello.me, key);
                 self.peers.next_greeting_at = None;
-                self.record_hello(link, hello, false)
+                self.record_hello(link, hello)
             }
             Verdict::Newcomer(key) => {
                 self.peers.continue_handshake(link, &hello.me, key);

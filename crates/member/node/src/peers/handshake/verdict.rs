@@ -137,7 +137,7 @@ impl Handshaker<'_> {
             (None, None) => Verdict::BothUnformed(key),
             (Some(_), None) => Verdict::FormedPeer(key),
             (None, Some(_)) => Verdict::Newcomer(key),
-            (Some(_), Some(_)) => match self.check(hello) {
+            (Some(_), Some(_)) => match self.check_directory(hello) {
                 Ok(()) => Verdict::Member(key),
                 Err(reason) => Verdict::WrongDirectory { key, reason },
             },

@@ -18,6 +18,8 @@ impl Handshaker<'_> {
         let name = hello.me.name.clone();
         let boot = hello.me.boot;
         let Some(peer) = self.peers.by_name.get_mut(&name) else { return Vec::new() };
+
+        // The peer chooses these, so their sizes are bounded.
         if hello.client_urls.len() <= MAX_URLS {
             peer.client_urls.clone_from(&hello.client_urls);
         }
@@ -25,6 +27,8 @@ impl Handshaker<'_> {
             peer.shown_name.clone_from(&hello.shown_name);
         }
         peer.is_permanent = hello.is_permanent;
+
+        // An answer proves the nonce of one boot, so it counts only if that is the one seen last.
         let accepted = peer.active.as_ref().is_some_and(|active| active.boot == boot);
         let Some(handshake) = peer.handshakes.get_mut(&(boot, link)) else { return Vec::new() };
         let seen = self.identity.known_boot(&name, hello.me.formed.map(|(_, id)| id)).boot;
@@ -39,6 +43,7 @@ impl Handshaker<'_> {
             handshake.verify(accepts_us);
         }
         handshake.level = hello.level;
+
         if let Some(active) = peer.active.as_mut().filter(|_| accepted) {
             active.accepts_us |= handshake.accepts_us();
             // The peer may have moved to another link: use the one on which its hello arrived.
@@ -50,6 +55,7 @@ impl Handshaker<'_> {
             }
             return self.accept_boot(hello);
         }
+
         // Both sides keep sending hellos until each has confirmed the handshake.
         match is_new || !answered || !accepts_us || !hello.knows_accepted {
             true => self.send_hello(&name, (boot, link)).into_iter().collect(),
@@ -78,7 +84,7 @@ impl Handshaker<'_> {
     }
 
     /// Runs the checks of a hello that need no answer to the challenge.
-    pub(super) fn check(&self, hello: &Hello) -> Result<(), String> {
+    pub(super) fn check_directory(&self, hello: &Hello) -> Result<(), String> {
         let me = &hello.me;
         let (Some(list), Some((cluster, raft))) = (self.identity.formation(), me.formed) else {
             return Ok(());
