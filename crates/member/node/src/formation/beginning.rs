@@ -57,7 +57,7 @@ impl Beginning<'_> {
 
     /// Why a directory with this beginning cannot be a member of a cluster with that one, and what
     /// to do. An empty directory that `joins` takes any beginning.
-    pub(crate) fn mismatch(self, cluster: Self, joins: bool) -> Option<String> {
+    pub(crate) fn mismatch(self, cluster: Self, joins: bool) -> Option<Mismatch> {
         let same_rest = self.backup == cluster.backup || self.backup == 0 || cluster.backup == 0;
         let same_backup = digest_in(self.token) == digest_in(cluster.token) && same_rest;
         let cause = match (self.is_restored(), cluster.is_restored()) {
@@ -67,21 +67,38 @@ impl Beginning<'_> {
                 let text = "its directory is empty, and the cluster begins with a backup. Restore \
                             that backup there, too, or start it with --initial-cluster-state \
                             existing once the cluster runs";
-                return Some(text.into());
+                return Some(Mismatch::Backup(text.into()));
             }
             (true, false) => "its directory was restored from a backup, and the cluster was not",
             (true, true) if !same_backup => {
                 "its directory was restored from another backup than the cluster, or with another \
                  --bump-revision"
             }
-            _ => return Some(ANOTHER_TOKEN.into()),
+            _ => return Some(Mismatch::Token),
         };
-        Some(format!(
+        Some(Mismatch::Backup(format!(
             "{cause}. To replace a member, remove it, add it again, and start it with an empty \
              directory. To go back to a backup, stop all members, and restore the same one on each"
-        ))
+        )))
     }
 }
 
-pub(crate) const ANOTHER_TOKEN: &str =
-    "its cluster has another name or token; start it with this cluster's name and token";
+/// Why two directories do not begin alike.
+pub(crate) enum Mismatch {
+    /// They are meant for different clusters, by name or token.
+    Token,
+    /// They do not hold the same backup; the text says what to do.
+    Backup(String),
+}
+
+impl Mismatch {
+    /// The cause and the remedy, for the user.
+    pub(crate) fn into_text(self) -> String {
+        let token =
+            "its cluster has another name or token; start it with this cluster's name and token";
+        match self {
+            Self::Token => token.into(),
+            Self::Backup(text) => text,
+        }
+    }
+}

@@ -16,7 +16,7 @@ use api::identity::Formation;
 
 use super::verdict::Rejection;
 use super::{Action, Handshaker};
-use crate::formation::beginning::{ANOTHER_TOKEN, Beginning};
+use crate::formation::beginning::{Beginning, Mismatch};
 use crate::host::config::LinkId;
 use crate::identity::Identity;
 use crate::peers::Peers;
@@ -46,8 +46,8 @@ impl Handshaker<'_> {
         let ours = self.beginning();
         let peer = &hello.me;
         let is_formed = self.identity.formation().is_some();
-        let reason = match (is_formed, peer.formed.is_some()) {
-            _ if hello.cluster_name != self.cluster => ANOTHER_TOKEN.into(),
+        let mismatch = match (is_formed, peer.formed.is_some()) {
+            _ if hello.cluster_name != self.cluster => Mismatch::Token,
             (false, true) => ours.mismatch(theirs, self.joins)?,
             (false, false) if self.joins => return None,
             _ => theirs.mismatch(ours, hello.joins)?,
@@ -56,10 +56,10 @@ impl Handshaker<'_> {
             (true, _) => Rejection::Refuse,
             // This member may be the misconfigured one, so it does not refuse the peer. A formed
             // peer refuses this member.
-            (false, false) if reason != ANOTHER_TOKEN => Rejection::Close,
+            (false, false) if matches!(mismatch, Mismatch::Backup(_)) => Rejection::Close,
             (false, _) => Rejection::Ignore,
         };
-        Some((rejection, reason))
+        Some((rejection, mismatch.into_text()))
     }
 
     /// Turns away a peer that has another beginning.
@@ -86,7 +86,7 @@ impl Handshaker<'_> {
     /// Why this directory cannot be an initial member of the cluster with this list.
     pub(super) fn mismatch_with(&self, list: &Formation) -> Option<String> {
         let cluster = Beginning { token: &list.token, backup: list.backup };
-        let reason = self.beginning().mismatch(cluster, false)?;
+        let reason = self.beginning().mismatch(cluster, false)?.into_text();
         Some(format!("it does not fit cluster {}: {reason}", list.cluster_id()))
     }
 
