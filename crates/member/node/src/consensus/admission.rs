@@ -75,8 +75,9 @@ pub(crate) struct Forwarded {
     pub(crate) from: RaftId,
     pub(crate) command: Vec<u8>,
     pub(crate) needs_space: bool,
-    /// For a change of members, which may have to wait: the time at which it is dropped.
-    pub(crate) change_deadline: Option<Time>,
+    pub(crate) changes_members: bool,
+    /// The time at which its client has a timeout, if the peer has forwarded it at once.
+    pub(crate) deadline: Time,
 }
 
 struct Uncommitted {
@@ -251,9 +252,20 @@ impl Admission {
 
     /// Removes the write that [`Self::next_forwarded`] returns.
     pub(crate) fn take_forwarded(&mut self, needs_space: bool) -> Option<Forwarded> {
-        let first = self.forwarded[usize::from(needs_space)].pop_front()?;
-        self.forwarded_bytes -= first.command.len();
+        self.take_forwarded_at(needs_space, 0)
+    }
+
+    /// The first forwarded writes that need no space, as far as their deadline is not after this
+    /// one.
+    pub(crate) fn forwarded_until(&self, deadline: Time) -> impl Iterator<Item = &Forwarded> {
+        self.forwarded[0].iter().take_while(move |write| write.deadline <= deadline)
+    }
+
+    /// Removes the write at this position of its queue.
+    pub(crate) fn take_forwarded_at(&mut self, needs_space: bool, at: usize) -> Option<Forwarded> {
+        let write = self.forwarded[usize::from(needs_space)].remove(at)?;
+        self.forwarded_bytes -= write.command.len();
         debug_assert!(self.forwarded_bytes == 0 || !self.forwarded.iter().all(VecDeque::is_empty));
-        Some(first)
+        Some(write)
     }
 }

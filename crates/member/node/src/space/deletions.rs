@@ -84,12 +84,16 @@ fn refusal(local: &Local, store: &Store, space: &Space, keys: u64) -> Error {
     ))
 }
 
-/// The latest deadline of the deletions that have waited long enough for a full disk.
-pub(crate) fn overdue_deadline(local: &Local, space: &Space) -> Time {
-    match space.disk.is_stuck() {
+/// The latest deadline of the deletions that have waited long enough for a full disk; `None` if
+/// this disk has space.
+pub(crate) fn overdue_deadline(local: &Local, store: &Store, space: &Space) -> Option<Time> {
+    if !space.disk.is_low() && store.room().is_none() {
+        return None;
+    }
+    Some(match space.disk.is_stuck() {
         true => local.request_deadline().minus(STUCK_WAIT_MS),
         false => local.now() + TIMEOUT_MARGIN_MS,
-    }
+    })
 }
 
 /// The error for a deletion that has waited long enough.

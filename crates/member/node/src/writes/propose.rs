@@ -59,7 +59,10 @@ impl Proposer<'_> {
                 {
                     return true;
                 }
-                let Some(proposed) = self.propose_alternating(needs_space) else { break };
+                let proposed = self.propose_alternating(needs_space);
+                let Some(proposed) = proposed.or_else(|| self.refuse_waiting_deletion()) else {
+                    break;
+                };
                 bytes += proposed;
                 steps += 1;
             }
@@ -114,8 +117,7 @@ impl Proposer<'_> {
         let admits =
             if refused { Admit::Never } else { self.raft.admits(command.len(), needs_space) };
         match admits {
-            Admit::Later if needs_space => return None,
-            Admit::Later => return self.refuse_waiting_deletion(),
+            Admit::Later => return None,
             Admit::Never if !needs_space && is_deletion(command) => {
                 self.answer_declined(sequence, deletions::too_long());
                 return Some(0);
@@ -140,16 +142,26 @@ impl Proposer<'_> {
     /// Refuses a deletion that has waited for a full disk, before it times out. Returns `None` if
     /// there is none.
     fn refuse_waiting_deletion(&mut self) -> Option<usize> {
-        let Self { local, state, proposals, space, .. } = self;
-        if !space.disk.is_low() && state.store.room().is_none() {
-            return None;
+        let deadline = deletions::overdue_deadline(self.local, &self.state.store, self.space)?;
+        let own = self.proposals.unsent_until(deadline).find(|(_, command)| is_deletion(command));
+        if let Some((sequence, _)) = own {
+            self.answer_declined(sequence, deletions::too_early());
+            return Some(0);
         }
-
-        let deadline = deletions::overdue_deadline(local, space);
-        let overdue = proposals.unsent_until(deadline).find(|(_, command)| is_deletion(command));
-        let (sequence, _) = overdue?;
-        self.answer_declined(sequence, deletions::too_early());
+        let admission = self.raft.admission();
+        let at = admission.forwarded_until(deadline).position(|it| is_deletion(&it.command))?;
+        let Forwarded { from, command, .. } = admission.take_forwarded_at(false, at)?;
+        self.decline_deletion(from, &command, deletions::too_early());
         Some(0)
+    }
+
+    /// Refuses a forwarded deletion that has left the queue, and any copy of it that follows.
+    fn decline_deletion(&mut self, from: RaftId, command: &[u8], error: Error) {
+        let Ok(Command { id, .. }) = Command::decode(command) else { return };
+        let RequestId { nonce, sequence, .. } = id;
+        let term = self.raft.term();
+        self.dedup.refuse(id);
+        self.local.send_to(from, &PeerBody::Declined { term, nonce, sequence, error });
     }
 
     /// Proposes or rejects a membership change from a client of this member. Returns its size, or
@@ -176,7 +188,7 @@ impl Proposer<'_> {
 
         // Drop a change whose client has had a timeout. It would block the writes behind it, and
         // might take effect hours later.
-        if next.change_deadline.is_some_and(|deadline| deadline <= self.local.now()) {
+        if next.deadline <= self.local.now() {
             self.raft.admission().take_forwarded(false)?;
             return Some(0);
         }
@@ -208,7 +220,7 @@ impl Proposer<'_> {
     /// none or it has to wait.
     fn propose_forwarded(&mut self, needs_space: bool) -> Option<usize> {
         let next = self.raft.admission().next_forwarded(needs_space)?;
-        if next.change_deadline.is_some() {
+        if next.changes_members {
             return self.propose_forwarded_member_change();
         }
         let from = next.from;
@@ -233,7 +245,9 @@ impl Proposer<'_> {
         if admits == Admit::Now {
             return self.raft.propose(command, needs_space).then_some(bytes);
         }
-        if let Ok(Command { id, .. }) = Command::decode(&command) {
+        if !needs_space && is_deletion(&command) {
+            self.decline_deletion(from, &command, deletions::too_long());
+        } else if let Ok(Command { id, .. }) = Command::decode(&command) {
             let RequestId { nonce, sequence, .. } = id;
             self.dedup.refuse(id);
             self.local.send_to(from, &PeerBody::NoSpace { term, nonce, sequence });
@@ -362,7 +376,13 @@ impl Proposer<'_> {
             let status =
                 writes.as_ref().map_or(WriteStatus::Missing, |writes| writes.status(sequence));
             if status == WriteStatus::Refused {
-                self.local.send_to(from, &PeerBody::NoSpace { term, sequence, nonce });
+                let refusal = match is_deletion(command) {
+                    true => {
+                        PeerBody::Declined { term, nonce, sequence, error: deletions::too_early() }
+                    }
+                    false => PeerBody::NoSpace { term, sequence, nonce },
+                };
+                self.local.send_to(from, &refusal);
             }
 
             // Check against the highest configurable limits, because the peer's limits may be above
@@ -378,7 +398,8 @@ impl Proposer<'_> {
                 from,
                 command: command.to_vec(),
                 needs_space: needs_space(&request),
-                change_deadline: request.changes_members().then(|| self.local.request_deadline()),
+                changes_members: request.changes_members(),
+                deadline: self.local.request_deadline(),
             };
             let is_queued = self.raft.admission().queue(forwarded);
             if is_queued && let Some(writes) = &mut writes {

@@ -75,7 +75,8 @@ impl Raft {
             from: RaftId(2),
             command,
             needs_space,
-            change_deadline: None,
+            changes_members: false,
+            deadline: crate::clock::Time::NEVER,
         });
     }
 
