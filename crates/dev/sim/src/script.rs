@@ -9,6 +9,7 @@
 //!            [servers=A,B]                                      members with addresses for clients
 //!            [key=N]                                            a private cluster
 //!            [history=MS]                                       its only member sleeps
+//!            [yields=yes]                                       it gives up history when it is full
 //!            [dialed=yes]                                       links only by `address`
 //!            [check=MS] [compact-check=MS]                      etcd's periodic checks of hashes
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
@@ -465,7 +466,11 @@ impl Runner {
             cluster_key: number(args, "key")?.map(u128::from),
             host_fault: None,
             limits,
-            sleeps: number(args, "history")?.map(|ms| Retention { ms, ..Retention::default() }),
+            sleeps: number(args, "history")?.map(|ms| Retention {
+                ms,
+                yields_to_quota: args.take_key("yields").is_some(),
+                ..Retention::default()
+            }),
             orders_puts: false,
         };
         *self = Self::default();

@@ -61,16 +61,22 @@ fn has_history(state: &Replicated, kept: i64) -> bool {
     state.store.revision() - kept > state.store.compact_revision().max(1) || is_compacting(state)
 }
 
-/// Whether the member gives up history for a write that does not fit, and has some left.
+/// Whether a write does not fit, and a compaction that may make room is running or will follow.
 pub(crate) fn makes_room_for(request: &Request, local: &Local, state: &Replicated) -> bool {
-    if !yields(local) || !needs_space(request) {
+    if !needs_space(request) {
         return false;
     }
     let store = &state.store;
     let quota = local.config.limits.quota_bytes;
     let bytes = write_bytes(request);
     let is_refused = store.bytes() + bytes > quota || state.alarms.has(AlarmType::NoSpace);
-    is_refused && bytes <= quota && has_history(state, 0)
+    let may_shrink = || {
+        is_compacting(state)
+            || yields(local) && has_history(state, 0)
+            || tombstones_at_quota(local, state)
+                .is_some_and(|it| may_drop_tombstones(local, state, it))
+    };
+    is_refused && bytes <= quota && may_shrink()
 }
 
 fn is_compacting(state: &Replicated) -> bool {
@@ -91,11 +97,20 @@ pub(crate) fn early_compaction(
     if yields(local) && space.disk.is_low() && newest > oldest {
         return Some(CompactionRequest { revision: newest, physical: false }.into());
     }
-    let is_full = state.alarms.has(AlarmType::NoSpace) && !has_room(local, state);
-    let is_due = yields(local) && (is_wanted || is_full);
+    let is_due = yields(local) && (is_wanted || is_full(local, state));
     let revision = newest - (newest - oldest) / 2;
     (is_due && newest > oldest && !is_compacting(state))
         .then(|| CompactionRequest { revision, physical: false }.into())
+}
+
+/// Whether the store lacks room, and has refused a write, or has grown by deletions. Their client
+/// expects its next put to fit, which cannot wait for a long purge.
+fn is_full(local: &Local, state: &Replicated) -> bool {
+    let Replicated { store, alarms, .. } = state;
+    !has_room(local, state)
+        && (alarms.has(AlarmType::NoSpace)
+            || store.bytes() > local.config.limits.quota_bytes
+            || store.ends_with_tombstones(few_tombstone_bytes(local)))
 }
 
 /// The compaction beyond the newest revision, if all history is compacted, and the tombstones of
@@ -107,22 +122,34 @@ pub(crate) fn final_compaction(
     space: &Space,
     has_freed: bool,
 ) -> Option<Request> {
-    let Replicated { store, alarms, .. } = state;
-    let quota = local.config.limits.quota_bytes;
-    let least = KEPT_TOMBSTONE_BYTES.min(quota / ROOM_DIVISOR);
+    let least = few_tombstone_bytes(local);
     let kept_bytes = match () {
         () if space.disk.is_long_stuck() => 1,
         () if space.disk.is_stuck() => least,
         () if is_compacting(state) || has_freed => return None,
         () if space.disk.lacks_room() => least,
-        () if alarms.has(AlarmType::NoSpace) && !quota_fits_any_write(local, state) => {
-            least.max(quota.saturating_sub(store.bytes()))
-        }
-        () => return None,
+        () => tombstones_at_quota(local, state)?,
     };
+    let revision = state.store.revision() + 1;
+    may_drop_tombstones(local, state, kept_bytes)
+        .then(|| CompactionRequest { revision, physical: false }.into())
+}
+
+fn few_tombstone_bytes(local: &Local) -> u64 {
+    KEPT_TOMBSTONE_BYTES.min(local.config.limits.quota_bytes / ROOM_DIVISOR)
+}
+
+/// The size from which the newest tombstones keep the quota full; `None` if any write fits.
+fn tombstones_at_quota(local: &Local, state: &Replicated) -> Option<u64> {
+    let free = local.config.limits.quota_bytes.saturating_sub(state.store.bytes());
+    (!quota_fits_any_write(local, state)).then(|| free.max(few_tombstone_bytes(local)))
+}
+
+/// Whether the history is only the newest revision, which has tombstones of so many bytes, and
+/// which the host does not hold.
+fn may_drop_tombstones(local: &Local, state: &Replicated, bytes: u64) -> bool {
+    let store = &state.store;
     let is_held = !yields(local) && local.policies.retention.is_some_and(|it| it.kept_from > 0);
-    let is_due = store.compact_revision() == store.revision()
-        && !is_held
-        && store.ends_with_tombstones(kept_bytes);
-    is_due.then(|| CompactionRequest { revision: store.revision() + 1, physical: false }.into())
+    let is_compacted = store.compact_revision() == store.revision();
+    is_compacted && !is_held && store.ends_with_tombstones(bytes)
 }
