@@ -8,7 +8,7 @@ use api::limits::{self, RequestLimits, TXN_OPS, TXN_OPS_MAX};
 use api::session::Request;
 use api::watch::{WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use api::{Bytes, Error, Message};
-use mvcc::{Budget, Store, Watchers, WriteTxn, check};
+use mvcc::{Budget, Store, Tombstones, Watchers, WriteTxn, check};
 
 fn put(key: &str) -> PutRequest {
     PutRequest { key: Bytes::copy_from_slice(key.as_bytes()), ..PutRequest::default() }
@@ -85,6 +85,24 @@ fn leases_of_a_cluster_are_limited() {
     (1..=limit).for_each(|id| grant(id).expect("grant a lease within the limit"));
     let error = grant(limit + 1).expect_err("one more lease must be refused");
     assert!(error.text().contains("attach several keys to one lease"), "{error}");
+}
+
+/// The index of a lease also has the keys that have left it, until a purge.
+#[test]
+fn only_the_first_keys_of_a_lease_are_looked_up_for_its_tombstones() {
+    const LOOKED_UP_KEYS: u64 = 5000;
+    for (attached, counted) in [(LOOKED_UP_KEYS - 1, 0), (LOOKED_UP_KEYS, 1)] {
+        let mut store = Store::new();
+        store.grant(&LeaseGrantRequest::new(7, 60)).unwrap();
+        for key in (0..attached).map(|n| format!("k{n}")).chain(["load/deleted".into()]) {
+            store.put(&PutRequest { lease: 7, ..put(&key) }).unwrap();
+        }
+        delete_keys(&mut store, 1);
+
+        let mut tombstones = Tombstones::within(u64::MAX);
+        tombstones.add_lease(&store, 7).unwrap();
+        assert_eq!(tombstones.keys, attached + counted);
+    }
 }
 
 fn drain(watchers: &mut Watchers, store: &Store) -> Vec<WatchResponse> {
