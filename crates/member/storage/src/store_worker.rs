@@ -362,7 +362,6 @@ where
                 }
                 self.free_unused_pages()?;
                 self.reserve_ahead(&layer)?;
-                self.confine_job()?;
                 let flush = self
                     .partial_flush
                     .clone()
@@ -371,7 +370,7 @@ where
             }
             Job::Purge => {
                 self.free_unused_pages()?;
-                self.confine_job()?;
+                self.confine_change()?;
                 if !self.current()?.summary.needs_purge() || self.try_sweep()? {
                     return self.done_with_base();
                 }
@@ -417,6 +416,7 @@ where
     /// After a full disk, makes redb free the unused pages of the current generation.
     fn free_unused_pages(&mut self) -> Outcome<()> {
         if self.needs_empty_commit {
+            self.confine_change()?;
             self.current()?.generation.free_unused_pages()?;
             self.needs_empty_commit = false;
         }
@@ -457,6 +457,9 @@ where
     }
 
     fn flush_layer(&mut self, flush: Flush, to_next: bool) -> Outcome<Progress> {
+        if !to_next {
+            self.confine_change()?;
+        }
         let store = self.target(to_next)?;
         let change = store.generation.change()?;
         Ok(self.continue_with(Work::Flush { flush, change, to_next }))
@@ -636,6 +639,7 @@ where
     }
 
     fn done_with_base(&mut self) -> Outcome<Progress> {
+        self.reserve.failures = 0;
         self.refill_reserve()?;
         let base = self.current()?.generation.base()?;
         let base = base.ok_or_else(|| FileError::other("the store's file lost its summary"))?;

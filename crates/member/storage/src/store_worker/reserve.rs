@@ -45,6 +45,10 @@ const SEGMENT_BYTES: u64 = 1024 * 1024;
 /// divides their number by the first of these, and each further one by two, up to the second.
 const ROW_DIVISORS: (usize, usize) = (8, 128);
 
+/// The failed jobs in a row after which a small store's file may grow into the log's space. The log
+/// may then never begin another segment, so smaller transactions and erasures are tried first.
+const LAST_RESORT_FAILURES: u32 = 12;
+
 /// Whether releasing a reserve file would not let a store's file of this length double. Chromium,
 /// where stores are small, charges for the next power of two.
 fn outgrows_reserve_file(length: u64, reserve: ReserveSize) -> bool {
@@ -63,6 +67,8 @@ pub(super) struct Reserve<F> {
     /// more pages.
     pub(super) has_progressed: bool,
     row_divisor: usize,
+    /// The jobs that have found no space since the last one that succeeded.
+    pub(super) failures: u32,
 }
 
 impl<F> Reserve<F> {
@@ -74,6 +80,7 @@ impl<F> Reserve<F> {
             may_grow: false,
             has_progressed: false,
             row_divisor: 1,
+            failures: 0,
         }
     }
 
@@ -265,11 +272,14 @@ where
         Ok(())
     }
 
-    /// Prepares a job on a confined file, which may take the log's space only as a last resort.
-    pub(super) fn confine_job(&mut self) -> Outcome<()> {
-        // A file that is smaller than a segment could keep no reserve.
-        let is_usable = self.reserve.confined_at.is_some_and(|length| length > SEGMENT_BYTES);
-        match is_usable && !self.reserve.is_exhausted() {
+    /// Prepares a transaction on a confined file, which may take the log's space only as a last
+    /// resort.
+    pub(super) fn confine_change(&mut self) -> Outcome<()> {
+        // A file that is smaller than a segment could keep no reserve. It may have grown since it
+        // was confined, by its reserve or by an earlier transaction of the job.
+        let length = self.current()?.generation.length();
+        let is_usable = self.reserve.confined_at.is_some() && length > SEGMENT_BYTES;
+        match is_usable && self.reserve.failures < LAST_RESORT_FAILURES {
             true => self.hold_space_for_log(),
             false => Ok(()),
         }
@@ -319,6 +329,7 @@ where
         self.empty_reserve_file()?;
         let is_first = !std::mem::replace(&mut self.reserve.is_released, true);
         self.needs_empty_commit = true;
+        self.reserve.failures = self.reserve.failures.saturating_add(1);
         let Some(store) = &self.current else { return Ok(None) };
         if self.options.reserve.bytes() > 0 {
             let (first, last) = ROW_DIVISORS;
@@ -326,9 +337,13 @@ where
             self.reserve.row_divisor = (factor * self.reserve.row_divisor).clamp(first, last);
             self.reserve.confined_at = Some(store.generation.length());
         }
-        match store.generation.release_reserve() {
+        self.confine_change()?;
+        let released = self.current()?.generation.release_reserve();
+        // The log may need its space before the next job.
+        self.empty_reserve_file()?;
+        match released {
             Ok(false) if is_first && !self.is_small() => Ok(None),
-            Ok(_) => store.generation.base(),
+            Ok(_) => self.current()?.generation.base(),
             Err(error) if error.kind == FileErrorKind::NoSpace => Ok(None),
             Err(error) => Err(error),
         }
