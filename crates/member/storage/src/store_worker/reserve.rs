@@ -41,6 +41,9 @@ const SCATTERED_ROWS: u64 = 128;
 /// The usual size of a segment of a small log.
 const SEGMENT_BYTES: u64 = 1024 * 1024;
 
+/// Even an empty file of up to this length may be too small for a reserve, and so for any put.
+const UNUSABLE_BYTES: u64 = 1408 * 1024;
+
 /// A transaction needs free pages in proportion to its rows. The first job that finds no space
 /// divides their number by the first of these, and each further one by two, up to the second.
 const ROW_DIVISORS: (usize, usize) = (8, 128);
@@ -275,10 +278,9 @@ where
     /// Prepares a transaction on a confined file, which may take the log's space only as a last
     /// resort.
     pub(super) fn confine_change(&mut self) -> Outcome<()> {
-        // A file that is smaller than a segment could keep no reserve. It may have grown since it
-        // was confined, by its reserve or by an earlier transaction of the job.
+        // The file may have grown since it was confined, by its reserve or in this job.
         let length = self.current()?.generation.length();
-        let is_usable = self.reserve.confined_at.is_some() && length > SEGMENT_BYTES;
+        let is_usable = self.reserve.confined_at.is_some() && length > UNUSABLE_BYTES;
         match is_usable && self.reserve.failures < LAST_RESORT_FAILURES {
             true => self.hold_space_for_log(),
             false => Ok(()),
