@@ -223,27 +223,32 @@ impl Proposer<'_> {
         if next.changes_members {
             return self.propose_forwarded_member_change();
         }
-        let from = next.from;
-        let bytes = next.command.len();
-        let refused = needs_space && (self.refuses_puts() || self.exceeds_quota(from, bytes));
-        if refused && self.exceeds_quota(from, bytes) {
-            self.space.alarm.request(if self.space.disk.is_low() {
-                Cause::Disk
-            } else {
-                Cause::Quota
-            });
+
+        // A guest's write above the quota raises the alarm here, as a write of an own client would.
+        let (from, bytes) = (next.from, next.command.len());
+        let exceeds_quota = needs_space && self.exceeds_quota(from, bytes);
+        if exceeds_quota {
+            let cause = if self.space.disk.is_low() { Cause::Disk } else { Cause::Quota };
+            self.space.alarm.request(cause);
         }
+
+        // A refused write leaves the queue at once. Any other waits until the log can decide on it.
+        let refused = exceeds_quota || needs_space && self.refuses_puts();
         let (Forwarded { from, command, .. }, admits) = match refused {
             true => (self.raft.admission().take_forwarded(true)?, Admit::Never),
             false => self.raft.next_forwarded(needs_space)?,
         };
+
+        // No client waits for an outdated end of an alarm, so it is dropped without an answer.
         if !needs_space && is_outdated(self.raft, &command) {
             return Some(0);
         }
+
+        // A write that the log does not admit is declined, so that its client need not time out.
         let term = self.raft.term();
-        let bytes = command.len();
         if admits == Admit::Now {
-            return self.raft.propose(command, needs_space).then_some(bytes);
+            let is_proposed = self.raft.propose(command, needs_space);
+            return is_proposed.then_some(bytes);
         }
         if !needs_space && is_deletion(&command) {
             self.decline_deletion(from, &command, deletions::too_long());
