@@ -9,7 +9,7 @@
 //!            [servers=A,B]                                      members with addresses for clients
 //!            [key=N]                                            a private cluster
 //!            [history=MS]                                       its only member sleeps
-//!            [yields=yes]                                       it gives up history when it is full
+//!            [yields=yes]                                       it gives up history when full
 //!            [dialed=yes]                                       links only by `address`
 //!            [check=MS] [compact-check=MS]                      etcd's periodic checks of hashes
 //!            [run=ENTRIES] [keep=ENTRIES] [quota=BYTES] [slice=KEYS]
