@@ -277,7 +277,11 @@ impl HostileRelay {
             let call = ClientMessage::Request(Call::new(self.last_id, request.clone()));
             self.cluster.send_message(client, &call);
             self.run(ATTEMPTS.1)?;
-            for (_, message) in std::mem::take(&mut self.cluster.replies) {
+            for (to, message) in std::mem::take(&mut self.cluster.replies) {
+                // A relay forwards nothing more of a session that has found no member.
+                if to == CONSOLE && matches!(message, ServerMessage::Lost(_)) {
+                    self.cluster.send_message(CONSOLE, &ClientMessage::End(api::session::End {}));
+                }
                 if let ServerMessage::Response(answer) = message
                     && let (true, Ok(response)) = (answer.id == self.last_id, answer.result)
                 {
