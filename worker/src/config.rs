@@ -4,7 +4,8 @@ use api::cluster::Invitation;
 use api::identity::Incarnation;
 use api::limits::RequestLimits;
 use node::{
-    Config, DEFAULT_TOKEN, Entropy, Logins, MembershipConfig, Retention, StorageLimits, Timing,
+    Config, DEFAULT_TOKEN, Entropy, Hosting, Logins, MembershipConfig, Retention, Sleep,
+    StorageLimits, Timing,
 };
 use profiles::Wasm;
 use storage::LogOptions;
@@ -45,7 +46,7 @@ extern "C" {
 
     /// The error for a client that creates an invitation, if nobody can join here; optional.
     #[wasm_bindgen(method, getter, js_name = invitationRefusal)]
-    pub(crate) fn invitation_refusal(this: &Options) -> Option<String>;
+    fn invitation_refusal(this: &Options) -> Option<String>;
 
     /// Whether an invited member is permanent. By default it is a guest, which may leave any time.
     #[wasm_bindgen(method, getter)]
@@ -65,7 +66,7 @@ extern "C" {
 
     /// Whether the member runs a branch, so no lease expires; default false.
     #[wasm_bindgen(method, getter, js_name = isBranch)]
-    pub(crate) fn is_branch(this: &Options) -> Option<bool>;
+    fn is_branch(this: &Options) -> Option<bool>;
 
     /// Whether the host will start a sidecar that writes an archive; by default false.
     #[wasm_bindgen(method, getter)]
@@ -105,15 +106,15 @@ extern "C" {
     #[wasm_bindgen(method, getter, js_name = smallFiles)]
     fn small_files(this: &Options) -> Option<bool>;
 
-    /// See [`node::Node::order_puts`]. By default false.
+    /// See [`Hosting::orders_puts`]. By default false.
     #[wasm_bindgen(method, getter, js_name = ordersPuts)]
-    pub(crate) fn orders_puts(this: &Options) -> Option<bool>;
+    fn orders_puts(this: &Options) -> Option<bool>;
 
-    /// See [`node::Node::wait_through_outages`]. By default false.
+    /// See [`Hosting::waits_through_outages`]. By default false.
     #[wasm_bindgen(method, getter)]
-    pub(crate) fn interactive(this: &Options) -> Option<bool>;
+    fn interactive(this: &Options) -> Option<bool>;
 
-    /// Whether the member sleeps: see [`node::Node::sleeping`]. By default false.
+    /// Whether the member sleeps: see [`Sleep`]. By default false.
     #[wasm_bindgen(method, getter)]
     fn sleeps(this: &Options) -> Option<bool>;
 
@@ -143,7 +144,7 @@ extern "C" {
 
     /// The generation that a defragmentation in a sleeping member's last run has not reached.
     #[wasm_bindgen(method, getter, js_name = requestedGeneration)]
-    pub(crate) fn requested_generation(this: &Options) -> Option<f64>;
+    fn requested_generation(this: &Options) -> Option<f64>;
 }
 
 impl Options {
@@ -173,7 +174,25 @@ impl Options {
             logins: Logins::new(u128::from(random()?) << 64 | u128::from(random()?)),
             timing: self.timing(),
             limits: self.limits(),
+            hosting: self.hosting(),
         })
+    }
+
+    fn hosting(&self) -> Hosting {
+        let sleep = self.retention().map(|retention| Sleep {
+            retention,
+            has_copy: false,
+            requested_generation: self.requested_generation().unwrap_or(0.0) as u64,
+        });
+        Hosting {
+            links_by_ports: true,
+            orders_puts: self.orders_puts() == Some(true),
+            waits_through_outages: self.interactive() == Some(true),
+            freezes_leases: self.is_branch() == Some(true),
+            invitation_refusal: self.invitation_refusal(),
+            sleep,
+            ..Hosting::default()
+        }
     }
 
     /// The history to keep, if the member sleeps.

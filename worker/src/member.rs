@@ -9,7 +9,7 @@ use api::sidecar::{FromSidecar, SidecarTasks};
 use api::{Message, Reason};
 use callers::Callers;
 use kvorum_disk::Disk;
-use node::{Hashing, Input, LinkId, LinkKind, Node, Output, Retention};
+use node::{Control, Hashing, Input, LinkId, LinkKind, Node, Output, Retention};
 use serde::Serialize;
 use storage::{Journal, Opened, Progress, StoreWorker};
 use wasm_bindgen::prelude::*;
@@ -74,7 +74,7 @@ impl Member {
     #[wasm_bindgen(constructor)]
     pub fn new(options: &Options, disk: &Disk, host: Host, now: f64) -> Result<Self, JsError> {
         panic::install_hook();
-        let config = options.config().map_err(|error| JsError::new(&error))?;
+        let mut config = options.config().map_err(|error| JsError::new(&error))?;
         let callers = Callers::new(config.limits.requests);
         let profile = options.profile();
         let mut store_worker = profile.store(options.cache_bytes());
@@ -92,30 +92,16 @@ impl Member {
         if profile.has_small_store() {
             store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
         }
-        let mut retention = options.retention();
-        let is_deferred = options.compacts_after_write() == Some(true);
-        let deferred_retention = retention.as_mut().filter(|_| is_deferred).map(std::mem::take);
-        let mut node = match retention {
-            Some(retention) => Node::sleeping(config, millis(now), &recovered, base, retention)?,
-            None => Node::new(config, millis(now), &recovered, base)?,
-        };
-        let requested = options.requested_generation().unwrap_or(0.0) as u64;
-        node.resume_upkeep(store_worker.copied().is_some(), requested);
+        let mut deferred_retention = None;
+        if let Some(sleep) = &mut config.hosting.sleep {
+            sleep.has_copy = store_worker.copied().is_some();
+            if options.compacts_after_write() == Some(true) {
+                deferred_retention = Some(std::mem::take(&mut sleep.retention));
+            }
+        }
+        let mut node = Node::new(config, millis(now), &recovered, base)?;
         let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
         node.handle(millis(now), Input::Sidecar(tasks.into()));
-        node.link_by_ports();
-        if let Some(reason) = options.invitation_refusal() {
-            node.refuse_invitations(reason);
-        }
-        if options.orders_puts() == Some(true) {
-            node.order_puts();
-        }
-        if options.interactive() == Some(true) {
-            node.wait_through_outages();
-        }
-        if options.is_branch() == Some(true) {
-            node.freeze_leases();
-        }
         let last_batch = recovered.next - 1;
         let torn = recovered.torn.map(|torn| torn.to_string());
         let mut member = Self {
@@ -204,10 +190,10 @@ impl Member {
         self.handle(now, Input::Resumed);
     }
 
-    /// See [`Node::set_date`].
+    /// See [`Control::Date`].
     #[wasm_bindgen(js_name = setDate)]
     pub fn set_date(&mut self, now: f64, date: f64) {
-        self.node.set_date(millis(now), millis(date));
+        self.control(now, Control::Date(millis(date)));
     }
 
     /// See [`Node::admits`].
@@ -221,10 +207,10 @@ impl Member {
         self.node.has_member(ticket)
     }
 
-    /// See [`Node::set_offline`].
+    /// See [`Control::Offline`].
     #[wasm_bindgen(js_name = setOffline)]
-    pub fn set_offline(&mut self, reason: Option<String>) {
-        self.node.set_offline(reason);
+    pub fn set_offline(&mut self, now: f64, reason: Option<String>) {
+        self.control(now, Control::Offline(reason));
     }
 
     /// Starts a graceful shutdown, which ends with a call of the host's `left`.
@@ -276,10 +262,10 @@ impl Member {
         self.node.alarm_at().map(|at| at as f64)
     }
 
-    /// See [`Node::keep_history_from`].
+    /// See [`Control::KeepHistoryFrom`].
     #[wasm_bindgen(js_name = keepHistoryFrom)]
     pub fn keep_history_from(&mut self, now: f64, revision: f64) {
-        self.node.keep_history_from(revision as i64);
+        self.control(now, Control::KeepHistoryFrom(revision as i64));
         self.handle(now, Input::Tick);
     }
 
@@ -354,13 +340,17 @@ impl Member {
 
     pub(crate) fn handle_client_message(&mut self, now: f64, session: f64, message: ClientMessage) {
         if let Some(retention) = self.deferred_retention.take_if(|_| is_write(&message)) {
-            self.node.set_retention(retention);
+            self.control(now, Control::Retention(retention));
         }
         self.handle(now, Input::Client { session: session as u64, message });
     }
 
     fn handle(&mut self, now: f64, input: Input<'_>) {
         self.node.handle(millis(now), input);
+    }
+
+    fn control(&mut self, now: f64, control: Control) {
+        self.handle(now, Input::Control(control));
     }
 
     /// Handles the outputs of the node, and runs recipes (locks, elections, health checks).
@@ -381,12 +371,7 @@ impl Member {
     }
 
     fn drain_node(&mut self, now: f64) {
-        loop {
-            let output = self.node.poll();
-            for (first, last) in self.node.take_expiries() {
-                self.host.expired(first as f64, last as f64);
-            }
-            let Some(output) = output else { break };
+        while let Some(output) = self.node.poll() {
             match output {
                 Output::Send { link, frame } => {
                     if self.host.send(link, frame) {
@@ -414,6 +399,13 @@ impl Member {
                 Output::Report(report) => self.host.report(to_js(&report)),
                 // Ignore the peer list: the host finds the other members through a relay.
                 Output::Peers { .. } => {}
+                // A member in wasm has no operator's log, and asks for no final flush.
+                Output::Notice(_) | Output::Flushed { .. } => {}
+                Output::Expired(runs) => {
+                    for (first, last) in runs {
+                        self.host.expired(first as f64, last as f64);
+                    }
+                }
                 Output::Formed(cluster) => self.host.formed(cluster.0),
                 Output::Left => self.host.left(),
                 Output::Halt(reason) => self.halt(reason),
@@ -465,7 +457,8 @@ impl Member {
             && (now - *at).abs() >= MEASURE_INTERVAL_MS
         {
             *at = now;
-            self.node.set_disk_free(disk.free_bytes());
+            let bytes = disk.free_bytes();
+            self.control(now, Control::DiskFree(bytes));
         }
     }
 

@@ -67,8 +67,7 @@ impl Boot {
             opened.map_err(|error| error.to_string())?;
         let filter = Filter::new(faults.clone(), &config.name);
         let calls = Calls::new(config.limits.requests, Leaderless::new(config.timing.election_ms));
-        let mut node = Node::new(config, now, &recovered, base).map_err(|it| it.to_string())?;
-        node.void_earlier_logins();
+        let node = Node::new(config, now, &recovered, base).map_err(|it| it.to_string())?;
         Ok(Self {
             index,
             node,
@@ -185,7 +184,13 @@ impl Boot {
                     (self.report, self.has_news) = (Some(report), true);
                 }
                 Output::Halt(reason) => return Err(reason),
-                Output::Sidecar(_) | Output::Peers { .. } | Output::Formed(_) | Output::Left => {}
+                Output::Sidecar(_)
+                | Output::Peers { .. }
+                | Output::Formed(_)
+                | Output::Notice(_)
+                | Output::Expired(_)
+                | Output::Left
+                | Output::Flushed { .. } => {}
             }
         }
         self.has_input = false;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use api::identity::Incarnation;
 use api::limits::VOTERS;
 use faults::{Failover, User, member_name};
-use node::{Config, Entropy, Logins, StorageLimits, Timing, Urls};
+use node::{Config, Entropy, Hosting, Logins, StorageLimits, Timing, Urls};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
@@ -90,6 +90,7 @@ impl Settings {
             logins: Logins { bcrypt_cost: BCRYPT_COST, ..Logins::new(random.number()) },
             timing: self.timing,
             limits: StorageLimits::WORKER,
+            hosting: Hosting { voids_earlier_logins: true, ..Hosting::default() },
             entropy: Entropy::new(move || random.bytes()),
         }
     }

@@ -513,7 +513,7 @@ export class Host {
   }
 
   setOffline(reason) {
-    this.#enter('setOffline', (m) => m.setOffline(reason));
+    this.#enter('setOffline', (m) => m.setOffline(this.#now(), reason));
   }
 
   // The network may have changed. `isProbed` says that a request has just gone to the leader.

@@ -62,7 +62,7 @@ pub struct Settings {
     pub limits: StorageLimits,
     /// The history to keep, if the only member sleeps.
     pub sleeps: Option<Retention>,
-    /// Whether members [order the puts](Node::order_puts) of each key.
+    /// Whether members [order the puts](node::Hosting::orders_puts) of each key.
     pub orders_puts: bool,
     /// Whether every second machine, from the first on, purges by sweeps, as a server does.
     pub sweeps: bool,

@@ -1,7 +1,7 @@
-//! The calls by which each kind of real host changes its node, beside its inputs.
+//! The settings and the controls that each kind of real host gives its node.
 
 use api::frame::CloseCode;
-use node::{FinalFlush, Input, Node, Output, Retention};
+use node::{Control, Hosting, Input, Notice, Output, Retention};
 use storage::Progress;
 
 use crate::cluster::Cluster;
@@ -22,7 +22,7 @@ const FLUSH_INTERVAL_MS: u64 = 30_000;
 /// The program that runs a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Host {
-    /// A host that makes no optional call.
+    /// A host with the default settings.
     #[default]
     Bare,
     /// `kvorum server`.
@@ -38,21 +38,15 @@ pub enum Host {
 }
 
 impl Host {
-    /// Makes the calls that precede a node's first input.
-    pub(crate) fn prepare(self, node: &mut Node) {
-        match self {
-            Self::Bare => {}
-            Self::Server => node.void_earlier_logins(),
-            Self::Tab | Self::Branch => node.link_by_ports(),
-            Self::Guest | Self::InteractiveGuest => {
-                node.link_by_ports();
-                node.refuse_invitations(NO_RELAY.into());
-            }
-        }
-        match self {
-            Self::Branch => node.freeze_leases(),
-            Self::InteractiveGuest => node.wait_through_outages(),
-            _ => {}
+    pub(crate) fn hosting(self) -> Hosting {
+        let is_guest = matches!(self, Self::Guest | Self::InteractiveGuest);
+        Hosting {
+            voids_earlier_logins: self == Self::Server,
+            links_by_ports: !matches!(self, Self::Bare | Self::Server),
+            invitation_refusal: is_guest.then(|| NO_RELAY.into()),
+            freezes_leases: self == Self::Branch,
+            waits_through_outages: self == Self::InteractiveGuest,
+            ..Hosting::default()
         }
     }
 
@@ -74,7 +68,7 @@ impl Running {
         };
         if is_due {
             self.flushed_at = Some(now);
-            self.node.request_flush();
+            self.node.handle(now, Input::Control(Control::Flush));
         }
     }
 }
@@ -82,33 +76,38 @@ impl Running {
 impl Machine {
     /// Flushes the store of a server that has left. Returns whether its file has the whole log, or
     /// `None` if the disk fails or hangs, where a server gives up.
-    pub(crate) fn flush_after_leaving(&mut self) -> Option<bool> {
+    pub(crate) fn flush_after_leaving(&mut self, now: u64) -> Option<bool> {
         let running = self.running.as_mut().filter(|_| !self.sync_held)?;
-        let mut unwritten = running.syncing.take().map(|(_, batches)| batches).unwrap_or_default();
-        let mut result = None;
+        for batch in running.syncing.take().map(|(_, batches)| batches).unwrap_or_default() {
+            self.durable.appended(&batch);
+            running.journal.append(batch).ok()?;
+        }
+        if !running.has_left {
+            return Some(false);
+        }
+
+        running.node.handle(now, Input::FinalFlush);
         let mut persisted = None;
         loop {
-            for batch in unwritten.drain(..) {
-                self.durable.appended(&batch);
-                running.journal.append(batch).ok()?;
-            }
-            match running.node.flush_after_leaving(result.take()) {
-                FinalFlush::Output(Output::Persist(batch)) => unwritten.push(batch),
-                FinalFlush::Output(Output::Job(job)) => running.store_worker.begin(job),
-                FinalFlush::Output(_) => {}
-                FinalFlush::Done { is_complete } => return Some(is_complete),
-                FinalFlush::Waiting if running.store_worker.is_busy() => {
-                    match running.store_worker.step().ok()? {
-                        Progress::Done(done) => result = Some(Input::Done(done)),
-                        Progress::More => {}
-                        Progress::Waiting => return None,
-                    }
+            match running.node.poll() {
+                Some(Output::Persist(batch)) => {
+                    self.durable.appended(&batch);
+                    running.journal.append(batch).ok()?;
                 }
-                FinalFlush::Waiting => {
+                Some(Output::Job(job)) => running.store_worker.begin(job),
+                Some(Output::Flushed { is_complete }) => return Some(is_complete),
+                Some(Output::Halt(_)) => return Some(false),
+                Some(_) => {}
+                None if running.store_worker.is_busy() => match running.store_worker.step().ok()? {
+                    Progress::Done(done) => running.node.handle(now, Input::Done(done)),
+                    Progress::More => {}
+                    Progress::Waiting => return None,
+                },
+                None => {
                     let number = running.journal.sync().ok().filter(|it| Some(*it) != persisted)?;
                     self.durable.synced(number);
                     persisted = Some(number);
-                    result = Some(Input::Persisted { number });
+                    running.node.handle(now, Input::Persisted { number });
                 }
             }
         }
@@ -123,26 +122,20 @@ impl Cluster {
 
     /// Tells a guest's node whether it is offline, as the npm package does.
     pub fn set_offline(&mut self, name: &str, is_offline: bool) {
-        if let Some(node) = self.node_mut(name) {
-            node.set_offline(is_offline.then(|| OFFLINE.into()));
-            self.drain(name);
-        }
+        self.control(name, Control::Offline(is_offline.then(|| OFFLINE.into())));
+        self.drain(name);
     }
 
     /// Keeps a sleeping member's history from this revision on, as a store does for its reactions.
     pub fn keep_history_from(&mut self, name: &str, revision: i64) {
-        if let Some(node) = self.node_mut(name) {
-            node.keep_history_from(revision);
-            self.input(name, Input::Tick);
-        }
+        self.control(name, Control::KeepHistoryFrom(revision));
+        self.input(name, Input::Tick);
     }
 
     /// Replaces a sleeping member's retention, as a host does with the one in its directory.
     pub fn set_retention(&mut self, name: &str, retention: Retention) {
-        if let Some(node) = self.node_mut(name) {
-            node.set_retention(retention);
-            self.input(name, Input::Tick);
-        }
+        self.control(name, Control::Retention(retention));
+        self.input(name, Input::Tick);
     }
 
     /// Lets the hub close a machine's connection for lack of an invitation. A server reads that
@@ -153,11 +146,25 @@ impl Cluster {
         };
         let Some(conn) = running.conn else { return };
         if host.is_server() {
-            running.node.give_up_joining(UNINVITED.into());
+            self.control(name, Control::Uninvited(UNINVITED.into()));
         }
         self.hub_input(relay::Input::Closed { conn });
         let reason = UNINVITED.into();
         self.hub_output(relay::Output::Close { conn, code: CloseCode::Uninvited, reason });
         self.drain(name);
+    }
+
+    /// Takes the notices that a machine's node has given since the last call.
+    pub(crate) fn take_notices(&mut self, name: &str) -> Vec<Notice> {
+        let running = self.machines.get_mut(name).and_then(|machine| machine.running.as_mut());
+        running.map(|running| std::mem::take(&mut running.notices)).unwrap_or_default()
+    }
+
+    /// Passes a control to the node on a machine, if it runs.
+    fn control(&mut self, name: &str, control: Control) {
+        let Some(machine) = self.machines.get_mut(name) else { return };
+        if let Some(running) = &mut machine.running {
+            running.node.handle(machine.clock.local(self.agenda.now), Input::Control(control));
+        }
     }
 }

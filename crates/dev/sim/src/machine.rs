@@ -3,7 +3,9 @@
 
 use api::identity::Incarnation;
 use api::report::MemberReport;
-use node::{Input, Logins, MembershipConfig, Node, Output, Timing, Urls};
+use node::{
+    Control, Hosting, Input, Logins, MembershipConfig, Node, Notice, Output, Sleep, Timing, Urls,
+};
 use storage::{Batch, Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
 
 use crate::clock::{Event, HostClock};
@@ -98,6 +100,9 @@ pub(crate) struct Running {
     pub(crate) conn: Option<u64>,
     /// The time at which a server has last asked for a flush, or has found a store's file.
     pub(crate) flushed_at: Option<u64>,
+    /// Whether the node has shut down gracefully.
+    pub(crate) has_left: bool,
+    pub(crate) notices: Vec<Notice>,
 }
 
 impl Machine {
@@ -177,6 +182,12 @@ impl Machine {
                 ..Timing::default()
             },
             limits: settings.limits,
+            hosting: Hosting {
+                orders_puts: settings.orders_puts,
+                compares_before_serving: self.compares_before_serving,
+                sleep: settings.sleeps.map(|retention| Sleep { retention, ..Sleep::default() }),
+                ..self.host.hosting()
+            },
         }
     }
 
@@ -217,7 +228,7 @@ impl Cluster {
         if machine.running.is_some() {
             return Err("it runs already".into());
         }
-        let config = machine.config(&self.settings, Incarnation(incarnation), nonce);
+        let mut config = machine.config(&self.settings, Incarnation(incarnation), nonce);
         let opened = machine.disk.open(log_id, self.settings.sleeps.is_some())?;
         let Opened { journal, store_worker, mut recovered, base } = opened;
         if let Some(fault) = self.settings.host_fault {
@@ -228,27 +239,21 @@ impl Cluster {
         machine.dials.0.clone_from(&machine.initial);
         machine.dials.0.retain(|member| !has_formed && *member != machine.member);
         let now = machine.clock.local(self.agenda.now);
-        let node = match self.settings.sleeps {
-            Some(retention) => Node::sleeping(config, now, &recovered, base, retention),
-            None => Node::new(config, now, &recovered, base),
-        };
-        let mut node = node.map_err(|e| e.to_string())?;
-        node.set_date(now, self.agenda.now);
-        node.resume_upkeep(store_worker.copied().is_some(), 0);
-        machine.host.prepare(&mut node);
-        if self.settings.orders_puts {
-            node.order_puts();
+        let is_dialing = !has_formed && self.settings.links != Links::Hub;
+        if is_dialing {
+            config.hosting.dials.clone_from(&machine.dials.0);
         }
+        if let Some(sleep) = &mut config.hosting.sleep {
+            sleep.has_copy = store_worker.copied().is_some();
+        }
+        let mut node = Node::new(config, now, &recovered, base).map_err(|e| e.to_string())?;
+        node.handle(now, Input::Control(Control::Date(self.agenda.now)));
         self.trace.keyring.add(&node);
         self.last_process_id += 1;
         let process_id = self.last_process_id;
-        if !has_formed && self.settings.links != Links::Hub {
-            node.expect_dials(machine.dials.0.clone());
+        if is_dialing {
             let event = Event::DialsEnded { machine: name.into(), process_id };
             self.agenda.after(FORMING_REDIAL_MS, event);
-        }
-        if machine.compares_before_serving {
-            node.compare_before_serving();
         }
         (machine.has_waiting_sync, machine.report) = (false, None);
         machine.running = Some(Running {
@@ -260,6 +265,8 @@ impl Cluster {
             syncing: None,
             conn: None,
             flushed_at: None,
+            has_left: false,
+            notices: Vec::new(),
         });
         self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
         self.touched.insert(name.into());
@@ -504,7 +511,8 @@ impl Cluster {
         if machine.process(process_id).is_none() {
             return;
         }
-        if machine.host.is_server() && machine.flush_after_leaving() == Some(true) {
+        let now = machine.clock.local(self.agenda.now);
+        if machine.host.is_server() && machine.flush_after_leaving(now) == Some(true) {
             *self.trace.jobs.entry("flushes completed after leaving").or_default() += 1;
         }
         self.stop(name);
@@ -520,7 +528,7 @@ impl Cluster {
         self.touched.insert(name.into());
         // Heartbeats that arrive just when ticks are due take the place of all ticks.
         if matches!(input, Input::Tick | Input::Done(_)) || running.node.wake_at() <= now {
-            running.node.set_disk_free(machine.disk.free_bytes());
+            running.node.handle(now, Input::Control(Control::DiskFree(machine.disk.free_bytes())));
         }
         let is_frame = matches!(input, Input::Frame { .. });
         running.node.handle(now, input);
@@ -542,9 +550,7 @@ impl Cluster {
             let machine = self.machines.get_mut(name).filter(|machine| !machine.ending);
             let running = machine.and_then(|machine| machine.running.as_mut());
             let Some(running) = running else { return };
-            let output = running.node.poll();
-            drop(running.node.take_expiries());
-            let Some(output) = output else { return };
+            let Some(output) = running.node.poll() else { return };
             self.trace.output(self.agenda.now, name, &output);
             self.handle_output(name, output);
         }
@@ -583,8 +589,17 @@ impl Cluster {
                 let process_id = running.process_id;
                 self.agenda.after(0, Event::Connect { machine: name.into(), process_id });
             }
-            Output::Formed(_) | Output::Sidecar(_) | Output::Peers { .. } => {}
-            Output::Left | Output::Halt(_) => self.end(name),
+            Output::Formed(_)
+            | Output::Sidecar(_)
+            | Output::Peers { .. }
+            | Output::Expired(_)
+            | Output::Flushed { .. } => {}
+            Output::Notice(notice) => running.notices.push(notice),
+            Output::Left => {
+                running.has_left = true;
+                self.end(name);
+            }
+            Output::Halt(_) => self.end(name),
             Output::Close { link, code, .. } => self.close_wire(name, link.into(), code),
         }
     }

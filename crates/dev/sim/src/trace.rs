@@ -147,6 +147,10 @@ impl Trace {
     }
 
     pub(crate) fn output(&mut self, now: u64, machine: &str, output: &Output) {
+        // These only repeat what the other outputs show.
+        if matches!(output, Output::Notice(_) | Output::Expired(_)) {
+            return;
+        }
         self.digest.number(now);
         self.digest.bytes(machine.as_bytes());
         digest_output(&mut self.digest, output);
@@ -174,6 +178,9 @@ impl Trace {
             | Output::Sidecar(_)
             | Output::Peers { .. }
             | Output::Close { .. }
+            | Output::Notice(_)
+            | Output::Expired(_)
+            | Output::Flushed { .. }
             | Output::Hash(_) => {}
             Output::Left => self.line(now, machine, Kind::Role, |_| "left".into()),
             Output::Halt(reason) => {
@@ -471,6 +478,9 @@ fn digest_output(digest: &mut Digest, output: &Output) {
         | Output::Sidecar(_)
         | Output::Peers { .. }
         | Output::Left
+        | Output::Notice(_)
+        | Output::Expired(_)
+        | Output::Flushed { .. }
         | Output::Hash(_) => {}
     }
 }

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use api::session::ServerMessage;
-use node::Node;
+use node::{Control, Input, Node};
 
 /// The longest time for which a slow disk holds answers back.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(1);
@@ -19,12 +19,17 @@ pub(super) enum FirstFlush {
 
 impl FirstFlush {
     /// Begins the flush once that is possible. Returns the held messages once it is over.
-    pub(super) fn advance(&mut self, node: &mut Node, has_left: bool) -> Vec<(u64, ServerMessage)> {
+    pub(super) fn advance(
+        &mut self,
+        now: u64,
+        node: &mut Node,
+        has_left: bool,
+    ) -> Vec<(u64, ServerMessage)> {
         let mut released = Vec::new();
         match self {
             Self::Due if node.has_database() => *self = Self::Done,
             Self::Due if node.counts().applied > 0 => {
-                node.request_flush();
+                node.handle(now, Input::Control(Control::Flush));
                 *self = Self::Running(Instant::now(), Vec::new());
             }
             Self::Running(began, held)

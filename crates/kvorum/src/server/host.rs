@@ -31,7 +31,7 @@ use anyhow::{Context, Result, anyhow};
 use api::Error;
 use api::report::{MemberReport, Role};
 use api::sidecar::{FromSidecar, ToSidecar};
-use node::{FinalFlush, Hashing, InitialCheck, Input, LinkId, Node, Outcome, Output};
+use node::{Control, Hashing, InitialCheck, Input, LinkId, Node, Outcome, Output};
 use storage::{Done, FreeSpace};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
@@ -122,7 +122,7 @@ impl Host {
             let began = Instant::now();
             if began >= flushed_at + FLUSH_INTERVAL && self.disk.dir().is_some() {
                 flushed_at = began;
-                self.node.request_flush();
+                self.control(Control::Flush);
             }
             let has_left = self.drain()?;
             self.metrics.observe_turn((due, began), self.node.counts(), self.callers.streams());
@@ -174,22 +174,23 @@ impl Host {
     /// Flushes the store of a member that has left, so that a copy of its database has all its
     /// data. Returns whether that has succeeded.
     async fn flush(&mut self) -> bool {
-        let mut result = None;
+        self.handle(Input::FinalFlush);
         while self.disk.dir().is_some() {
-            match self.node.flush_after_leaving(result.take()) {
-                FinalFlush::Output(Output::Persist(batch)) => self.disk.write(batch),
-                FinalFlush::Output(Output::Job(job)) => self.disk.start_job(job),
-                FinalFlush::Output(_) => {}
-                FinalFlush::Waiting => match self.disk.next().await {
-                    Ok(DiskEvent::Durable(number)) => result = Some(Input::Persisted { number }),
-                    Ok(DiskEvent::Done(done)) => result = Some(Input::Done(done)),
+            match self.node.poll() {
+                Some(Output::Persist(batch)) => self.disk.write(batch),
+                Some(Output::Job(job)) => self.disk.start_job(job),
+                Some(Output::Flushed { is_complete }) => return is_complete,
+                Some(Output::Halt(_)) => break,
+                Some(_) => {}
+                None => match self.disk.next().await {
+                    Ok(DiskEvent::Durable(number)) => self.handle(Input::Persisted { number }),
+                    Ok(DiskEvent::Done(done)) => self.handle(Input::Done(done)),
                     Ok(DiskEvent::FreeSpace(_) | DiskEvent::DiskFree(_)) => {}
                     Err(error) => {
                         tracing::warn!("the database cannot be flushed: {error:#}");
                         break;
                     }
                 },
-                FinalFlush::Done { is_complete } => return is_complete,
             }
         }
         false
@@ -209,7 +210,7 @@ impl Host {
                 }
                 self.handle(Input::FreeSpace { bytes, low });
             }
-            DiskEvent::DiskFree(bytes) => self.node.set_disk_free(Some(bytes)),
+            DiskEvent::DiskFree(bytes) => self.control(Control::DiskFree(Some(bytes))),
             DiskEvent::Done(done) => {
                 if let Done::NoSpace { why, .. } = &done {
                     self.log.full_disk(&format!("no space for the store: {why}"));
@@ -242,7 +243,7 @@ impl Host {
 
     fn handle_event(&mut self, event: Event) {
         match event {
-            Event::Uninvited(reason) => self.node.give_up_joining(reason),
+            Event::Uninvited(reason) => self.control(Control::Uninvited(reason)),
             Event::DialEnded(name, began) => {
                 let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
                 self.handle(Input::DialEnded { name: &name, took_ms });
@@ -262,16 +263,22 @@ impl Host {
             self.node.handle(self.now(), Input::Resumed);
         }
         let (now, date) = (self.now(), std::time::UNIX_EPOCH.elapsed().unwrap_or_default());
-        self.node.set_date(now, u64::try_from(date.as_millis()).unwrap_or(u64::MAX));
+        let date_ms = u64::try_from(date.as_millis()).unwrap_or(u64::MAX);
+        self.node.handle(now, Input::Control(Control::Date(date_ms)));
         self.node.handle(now, input);
+    }
+
+    fn control(&mut self, control: Control) {
+        self.node.handle(self.now(), Input::Control(control));
     }
 
     /// Carries out the node's outputs. Returns whether the node has shut down gracefully.
     fn drain(&mut self) -> Result<bool> {
+        let now = self.now();
         loop {
             let output = self.node.poll();
             let has_left = matches!(output, Some(Output::Left));
-            for (session, message) in self.first_flush.advance(&mut self.node, has_left) {
+            for (session, message) in self.first_flush.advance(now, &mut self.node, has_left) {
                 self.answer(session, message);
             }
             let Some(output) = output else { return Ok(false) };
@@ -305,6 +312,9 @@ impl Host {
                     self.peers_sender.send_replace(Some(peers));
                 }
                 Output::Formed(cluster) => tracing::info!("this is cluster {cluster}"),
+                Output::Notice(notice) => self.log.notice(notice),
+                // A server does not sleep, and asks for the final flush only once it has left.
+                Output::Expired(_) | Output::Flushed { .. } => {}
                 Output::Left => return Ok(true),
                 Output::Halt(reason) if reason.is_removal() => {
                     return Err(anyhow::Error::msg(Removed(reason.text)));

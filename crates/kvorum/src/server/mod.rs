@@ -53,7 +53,7 @@ use api::kv::RangeRequest;
 use api::report::{MemberReport, Role};
 use api::session::Request;
 use api::sidecar::SidecarTasks;
-use node::{Config, Input, Node};
+use node::{Config, Hosting, Input, Node};
 use relay::AccessPolicy;
 use storage::{Directory, FileError, Opened};
 use tokio::time::{sleep, timeout};
@@ -320,12 +320,6 @@ where
     let mut node = Node::new(config, 0, &recovered, base).with_context(|| {
         format!("cannot use the data directory {}", settings.data_dir.display())
     })?;
-    node.void_earlier_logins();
-    let (me, peers) = ports::initial_peers(settings);
-    node.expect_dials(peers::dialed_names(&me, &peers));
-    if settings.compares_before_serving {
-        node.compare_before_serving();
-    }
     node.handle(0, Input::Sidecar(sidecar_tasks.into()));
     let member_dir = MemberDir::claim(settings, &recovered, node.incarnation())?;
     drop(recovered);
@@ -334,6 +328,7 @@ where
 }
 
 fn config(settings: &Settings) -> Result<Config> {
+    let (me, peers) = ports::initial_peers(settings);
     Ok(Config {
         cluster: settings.cluster.clone(),
         token: settings.token.clone(),
@@ -353,6 +348,12 @@ fn config(settings: &Settings) -> Result<Config> {
         logins: settings.logins(random_u128()?),
         timing: settings.timing,
         limits: settings.limits,
+        hosting: Hosting {
+            voids_earlier_logins: true,
+            compares_before_serving: settings.compares_before_serving,
+            dials: peers::dialed_names(&me, &peers),
+            ..Hosting::default()
+        },
     })
 }
 

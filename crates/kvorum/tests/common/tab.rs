@@ -142,6 +142,7 @@ fn config() -> Config {
             requests: RequestLimits { read_bytes: READ_BYTES, ..RequestLimits::DEFAULT },
             ..StorageLimits::NATIVE
         },
+        hosting: <_>::default(),
     }
 }
 
@@ -214,7 +215,10 @@ impl Tab {
                     | Output::Sidecar(_)
                     | Output::Formed(_)
                     | Output::Peers { .. }
-                    | Output::Left => {}
+                    | Output::Notice(_)
+                    | Output::Expired(_)
+                    | Output::Left
+                    | Output::Flushed { .. } => {}
                 }
             }
             if !has_unsynced && !has_job {

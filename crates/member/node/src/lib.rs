@@ -71,12 +71,13 @@ pub use host::config::{
     Config, DEFAULT_TOKEN, DeletionLimit, LinkId, LinkKind, Logins, MembershipConfig, StartError,
     StorageLimits, Timing, Urls,
 };
-pub use host::io::{Input, Output};
+pub use host::hosting::{Hosting, Sleep};
+pub use host::io::{Control, Input, Output};
 pub use host::notice::Holder;
 pub use host::notice::Notice;
 pub use host::status::{Counts, LeaseCounts};
 pub use identity::{DirectoryOwner, generation, owner};
-pub use node::{FinalFlush, InitialCheck, Node};
+pub use node::{InitialCheck, Node};
 pub use peers::cipher::Cipher;
 pub use peers::summary::{FrameSummary, summarize};
 pub use retention::Retention;

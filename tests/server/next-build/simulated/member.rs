@@ -63,6 +63,7 @@ pub(crate) fn start(
         logins: Logins::new(nonce.into()),
         timing: Timing::default(),
         limits: LIMITS,
+        hosting: <_>::default(),
     };
     let node = Node::new(config, now, &recovered, base).map_err(|error| error.to_string())?;
     Ok(Box::new(Member { node, journal, store_worker, directory, level: 0 }))

@@ -143,6 +143,7 @@ fn config(own: usize, count: usize, rng: &mut Rng) -> Config {
         logins: Logins::new(rng.next().into()),
         timing: <_>::default(),
         limits: StorageLimits::WORKER,
+        hosting: <_>::default(),
     }
 }
 

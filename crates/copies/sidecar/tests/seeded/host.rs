@@ -212,6 +212,7 @@ fn config(rng: &mut Rng) -> Config {
         timing: <_>::default(),
         // Flush often, so that compactions remove rows.
         limits: StorageLimits { flush_rows: 20, ..StorageLimits::WORKER },
+        hosting: <_>::default(),
     }
 }
 

@@ -89,8 +89,8 @@ impl Guest {
     }
 
     pub(super) fn record_snapshots(&mut self, cluster: &mut Cluster) {
-        let notices = cluster.node_mut(&self.name).map(|node| node.take_notices().into_iter());
-        if notices.is_some_and(|mut all| all.any(|it| matches!(it, Notice::ReceivedSnapshot(_)))) {
+        let notices = cluster.take_notices(&self.name);
+        if notices.iter().any(|notice| matches!(notice, Notice::ReceivedSnapshot(_))) {
             self.snapshot_at = Some(cluster.now());
         }
     }

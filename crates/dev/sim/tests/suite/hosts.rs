@@ -1,4 +1,4 @@
-//! The calls by which hosts change their nodes have their effects, also across crashes.
+//! The settings and controls that hosts give their nodes have their effects, also across crashes.
 
 use std::fs;
 use std::path::Path;
@@ -19,17 +19,41 @@ use storage::Crash;
 const SEEDS: u64 = 6;
 
 #[test]
-fn the_simulator_calls_each_method_that_changes_a_node() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let simulator = sources(&root.join("src"));
-    let node = sources(&root.join("../../member/node/src/node"));
-    let signatures = node.split("pub fn ").skip(1).filter_map(|rest| rest.split_once('('));
-    let changing = signatures.filter(|(_, rest)| rest.trim_start().starts_with("&mut self"));
-    let names = Vec::from_iter(changing.map(|(name, _)| name));
-    assert!(names.contains(&"set_offline"), "{names:?}");
-    for name in names {
-        let calls = [format!(".{name}("), format!("Node::{name})")];
-        assert!(calls.iter().any(|call| simulator.contains(call)), "no seed calls {name}");
+fn only_handle_and_poll_change_a_node() {
+    let node = sources("../../member/node/src");
+    let blocks = node.split("\nimpl Node {").skip(1).filter_map(|rest| rest.split("\n}\n").next());
+    let signatures = blocks.flat_map(|block| block.split("pub fn ").skip(1));
+    let mut names = Vec::from_iter(signatures.filter_map(|signature| {
+        let (name, parameters) = signature.split_once('(')?;
+        parameters.trim_start().starts_with("&mut self").then_some(name)
+    }));
+
+    // The hooks of the simulator exist only with the feature `testing`.
+    let hooks = sources("../../member/node/src/node/view.rs");
+    names.retain(|name| !hooks.contains(&format!("pub fn {name}(")));
+    assert_eq!(names, ["handle", "poll"]);
+}
+
+#[test]
+fn the_simulator_uses_each_input_and_each_setting_of_a_host() {
+    let node = sources("../../member/node/src/host");
+    let simulator = sources("src");
+    for (kind, head) in [("Input", "pub enum Input<'a> {"), ("Control", "pub enum Control {")] {
+        for variant in parts(&node, head) {
+            let name = format!("{kind}::{variant}");
+            // The sidecar is asynchronous, and so has seeded tests of its own.
+            let is_simulated = match &*name {
+                "Input::Sidecar" => sources("../../copies/sidecar/tests/seeded").contains(&name),
+                _ => simulator.contains(&name),
+            };
+            assert!(is_simulated, "no seed passes {name}");
+        }
+    }
+
+    let hosts = sources("src/hosts.rs") + &sources("src/machine.rs");
+    for setting in parts(&node, "pub struct Hosting {") {
+        let forms = [format!("    {setting}: "), format!("hosting.{setting}")];
+        assert!(forms.iter().any(|form| hosts.contains(form)), "no seed sets {setting}");
     }
 }
 
@@ -181,10 +205,24 @@ fn ask(cluster: &mut Cluster, request: Request, token: &str) -> api::Result<Resp
     }
 }
 
-/// The text of all files below a path.
-fn sources(path: &Path) -> String {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| sources(&entry.unwrap().path())).collect(),
+/// The names of the variants or fields of the type whose definition begins with `head`.
+fn parts<'a>(source: &'a str, head: &str) -> Vec<&'a str> {
+    let (_, rest) = source.split_once(head).expect("the type exists");
+    let lines = rest.lines().take_while(|line| *line != "}");
+    let lines = lines.filter_map(|line| line.strip_prefix("    "));
+    let names = lines.filter_map(|line| {
+        line.trim_start_matches("pub ").split(|it: char| !it.is_alphanumeric() && it != '_').next()
+    });
+    let names = Vec::from_iter(names.filter(|name| !name.is_empty()));
+    assert!(names.len() > 1, "{head} {names:?}");
+    names
+}
+
+/// The text of all files below a path, which is absolute or begins at this crate.
+fn sources(path: impl AsRef<Path>) -> String {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    match fs::read_dir(&path) {
+        Ok(entries) => entries.map(|entry| sources(entry.unwrap().path())).collect(),
         Err(_) => fs::read_to_string(path).unwrap(),
     }
 }

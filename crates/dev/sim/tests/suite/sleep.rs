@@ -614,6 +614,7 @@ fn restored(backup: HistoryPartResponse) -> MemDirectory {
         logins: Logins::new(1),
         timing: <_>::default(),
         limits: StorageLimits::LOW_MEMORY,
+        hosting: <_>::default(),
     };
     let directory = MemDirectory::new();
     let mut store = Restore::begin(&directory, 1 << 20).unwrap();

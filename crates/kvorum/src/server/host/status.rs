@@ -9,7 +9,6 @@ impl Host {
     /// Logs what has changed in the last turn.
     pub(super) fn log_changes(&mut self) {
         self.log.syncs(self.written, self.durable);
-        self.node.take_notices().into_iter().for_each(|notice| self.log.notice(notice));
         self.log_comparison();
         self.log_initial_check();
         self.log_data_warning();

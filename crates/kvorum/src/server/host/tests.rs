@@ -126,6 +126,7 @@ impl SingleMember {
             logins: Logins::new(7),
             timing: Timing { heartbeat_ms: 10, election_ms: ELECTION_MS, ..Timing::default() },
             limits,
+            hosting: <_>::default(),
         };
         let node = Node::new(config, 0, &opened.recovered, opened.base).expect("start the node");
         let disk = Disk::start(opened.journal, opened.store_worker, None, Metrics::new(false));

@@ -9,6 +9,7 @@ use api::noise::Entropy;
 use litemap::LiteMap;
 
 use crate::auth::SignedTokens;
+use crate::host::hosting::Hosting;
 use crate::rng::Rng;
 
 /// The id of a link: a connection to a relay or a peer. The host chooses it, and does not reuse it
@@ -88,6 +89,8 @@ pub struct Config {
     pub timing: Timing,
     /// Limits for memory, log and store.
     pub limits: StorageLimits,
+    /// The settings in which the kinds of hosts differ.
+    pub hosting: Hosting,
 }
 
 /// Settings for joining the cluster, and for membership changes.

@@ -12,6 +12,8 @@ use wal::Batch;
 
 use crate::auth::Hashing;
 use crate::host::config::{LinkId, LinkKind};
+use crate::host::notice::Notice;
+use crate::retention::Retention;
 
 /// An event for a node.
 #[derive(Clone, Debug)]
@@ -34,7 +36,7 @@ pub enum Input<'a> {
         link: LinkId,
     },
     /// An attempt to connect to an initial member at all its addresses has failed, or its link has
-    /// closed: see [`Node::expect_dials`](crate::Node::expect_dials).
+    /// closed: see [`Hosting::dials`](crate::Hosting::dials).
     DialEnded {
         /// The member's name.
         name: &'a str,
@@ -86,6 +88,36 @@ pub enum Input<'a> {
     /// Shut down gracefully: transfer leadership if this member leads, then return
     /// [`Output::Left`].
     Leave,
+    /// After [`Output::Left`]: flush all applied entries to the store's file, then return
+    /// [`Output::Flushed`]. Until then the node takes the results of its batches and jobs.
+    FinalFlush,
+    /// A fact or an order from the host itself.
+    Control(Control),
+}
+
+/// What a host tells its node beside the events. Unlike these, it does not advance the node's time,
+/// end its rest, or allow another turn, so a host can pass it as often as it likes.
+#[derive(Clone, Debug)]
+pub enum Control {
+    /// The date, in milliseconds since 1970. A host whose clocks can drift apart passes it before
+    /// each event. Invitations end by the date; without one, they end only with their leases.
+    Date(u64),
+    /// The free bytes of the store's disk, if known. Readers give way before the history that they
+    /// hold fills the disk, and a snapshot that cannot fit is not requested.
+    DiskFree(Option<u64>),
+    /// While a reason is set, all requests that need the cluster fail with it at once. In a cluster
+    /// with users all do, because a login may have ended. So do a guest's unsent writes, once no
+    /// leader is in reach. A write that fails with the reason never applies.
+    Offline(Option<String>),
+    /// A relay has refused this member for this reason, which ends its wait for an admission. This
+    /// is for a host that reads the refusals of relays itself.
+    Uninvited(String),
+    /// Replace the retention of a sleeping member, except for its `kept_from`.
+    Retention(Retention),
+    /// Set [`Retention::kept_from`] of a sleeping member. The log has no record of it.
+    KeepHistoryFrom(i64),
+    /// Flush, unless the store's file has all applied entries.
+    Flush,
 }
 
 /// A task for the host.
@@ -141,8 +173,19 @@ pub enum Output {
     Report(MemberReport),
     /// The cluster has formed, now or before a restart.
     Formed(ClusterId),
-    /// The node has shut down gracefully, and ignores all further inputs.
+    /// An event for the host's log.
+    Notice(Notice),
+    /// The revisions at which a sleeping member's leases have expired, as the first and the last of
+    /// each run. They precede the events of these revisions. After a start, those of the replayed
+    /// log come again.
+    Expired(Vec<(i64, i64)>),
+    /// The node has shut down gracefully. It ignores all inputs but [`Input::FinalFlush`].
     Left,
+    /// The flush of [`Input::FinalFlush`] is over. The node ignores all further inputs.
+    Flushed {
+        /// Whether the store's file has the changes of the whole log.
+        is_complete: bool,
+    },
     /// The node has stopped for this reason, because continuing would endanger the data. It ignores
     /// all further inputs.
     Halt(Reason),

@@ -5,6 +5,7 @@
 
 pub(crate) mod advice;
 pub(crate) mod config;
+pub(crate) mod hosting;
 pub(crate) mod io;
 pub(crate) mod notice;
 pub(crate) mod outbox;

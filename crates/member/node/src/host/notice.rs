@@ -2,9 +2,6 @@
 
 use api::identity::RaftId;
 
-/// The notices that a node keeps until its host takes them. Not every host does.
-pub(crate) const MAX_NOTICES: usize = 16;
-
 /// An event that an operator needs to know of. The size of a snapshot is that of its rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {

@@ -7,7 +7,7 @@ use crate::clock::Time;
 /// The life cycle of a node.
 ///
 /// ```text
-///  Starting ──► Forming ──► Running ──► Leaving ──► Left
+///  Starting ──► Forming ──► Running ──► Leaving ──► Left ──► Flushing ──► Flushed
 ///      └── formed before ──────▲
 ///  any phase ──► Refused (may be temporary), or Halted
 /// ```
@@ -30,6 +30,10 @@ pub(crate) enum Phase {
     },
     /// The member has shut down gracefully.
     Left,
+    /// The member has left, and flushes its store for the last time.
+    Flushing,
+    /// That flush is over.
+    Flushed,
     /// Refused by a peer or a relay, for this reason.
     Refused(Reason),
     /// Stopped permanently by an error, for this reason.

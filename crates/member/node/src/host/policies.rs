@@ -1,4 +1,4 @@
-//! The three ways in which a member that [sleeps](crate::Node::sleeping) differs from others. Code
+//! The three ways in which a member that [sleeps](crate::Sleep) differs from others. Code
 //! asks for the one on which it depends.
 
 use crate::retention::Retention;

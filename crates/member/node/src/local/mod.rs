@@ -18,7 +18,7 @@ use crate::consensus::raft_node::RaftNode;
 use crate::consensus::request_id::Requester;
 use crate::host::config::{Config, LinkId};
 use crate::host::io::Output;
-use crate::host::notice::{MAX_NOTICES, Notice};
+use crate::host::notice::Notice;
 use crate::host::outbox::Outbox;
 use crate::host::phase::Phase;
 use crate::host::policies::Policies;
@@ -43,17 +43,12 @@ pub(crate) struct Local {
     pub(crate) sidecar: Sidecar,
     pub(crate) outbox: Outbox,
     pub(crate) reporter: Reporter,
+    /// Not in the outbox, because they must not delay a turn.
     pub(crate) notices: Vec<Notice>,
-    /// See [`Node::refuse_invitations`](crate::Node::refuse_invitations).
-    pub(crate) invitation_refusal: Option<String>,
     /// The serial number of the last lease that this member has named for an invitation.
     pub(crate) invitation_serial: u64,
-    /// See [`Node::set_offline`](crate::Node::set_offline).
+    /// See [`Control::Offline`](crate::Control::Offline).
     pub(crate) offline: Option<String>,
-    /// See [`Node::wait_through_outages`](crate::Node::wait_through_outages).
-    pub(crate) waits_through_outages: bool,
-    /// See [`Node::order_puts`](crate::Node::order_puts).
-    pub(crate) orders_puts: bool,
     /// The requests of clients since the start, without those that observe the cluster.
     pub(crate) requests: u64,
     pub(crate) lease_counts: LeaseCounts,
@@ -81,13 +76,11 @@ impl Local {
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        matches!(self.phase, Phase::Left | Phase::Halted(_))
+        matches!(self.phase, Phase::Left | Phase::Flushing | Phase::Flushed | Phase::Halted(_))
     }
 
     pub(crate) fn notify(&mut self, notice: Notice) {
-        if self.notices.len() < MAX_NOTICES {
-            self.notices.push(notice);
-        }
+        self.notices.push(notice);
     }
 
     /// Stops this member permanently, for an error that its host can only show.

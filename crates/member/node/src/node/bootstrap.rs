@@ -24,10 +24,9 @@ impl Local {
 }
 
 impl Node {
-    /// Announces that the host dials these initial members, and reports each attempt by
-    /// [`Input::DialEnded`](crate::Input::DialEnded). An empty member then forms no cluster without
-    /// one of them before it has tried to reach it. Call it before the first input.
-    pub fn expect_dials(&mut self, names: impl IntoIterator<Item = String>) {
+    /// Lets an empty member wait for the host's attempts to reach the other initial members.
+    pub(super) fn expect_dials(&mut self) {
+        let names = std::mem::take(&mut self.local.config.hosting.dials);
         if let Some(search) = self.search() {
             names.into_iter().for_each(|name| search.expect_dial(name));
         }

@@ -214,7 +214,9 @@ impl Node {
                 unavailable("kvorum: this member has just joined, and is catching up".into())
             }
             Phase::Running => Ok(()),
-            Phase::Leaving { .. } | Phase::Left => Err(Error::Stopped),
+            Phase::Leaving { .. } | Phase::Left | Phase::Flushing | Phase::Flushed => {
+                Err(Error::Stopped)
+            }
             Phase::Refused(reason) => {
                 unavailable(format!("kvorum: this member is refused: {reason}"))
             }

@@ -1,4 +1,4 @@
-//! What hosts need for guests: a relay asks whom to admit, and a guest says that it is offline.
+//! What hosts need for guests: whom a relay may admit, and the proofs of invitations.
 
 use api::cluster::Invitation;
 use api::identity::Incarnation;
@@ -30,36 +30,10 @@ impl Node {
         self.state.members.iter().any(|member| member.key == Some(PublicKey(*key)))
     }
 
-    /// Refuses invitations for this reason, because nobody could join at this host's address. The
-    /// clients of a hub or a server can still invite.
-    pub fn refuse_invitations(&mut self, reason: String) {
-        self.local.invitation_refusal = Some(reason);
-    }
-
-    /// While a reason is set, all requests that need the cluster fail with it at once. In a cluster
-    /// with users all do, because a login may have ended. So do a guest's unsent writes, once no
-    /// leader is in reach. A write that fails with the reason never applies.
-    pub fn set_offline(&mut self, reason: Option<String>) {
-        self.local.offline = reason;
-    }
-
-    /// Lets the writes of a guest wait for their outcome without a time limit, instead of for
-    /// [`REPEAT_MS`](crate::REPEAT_MS).
-    pub fn wait_through_outages(&mut self) {
-        self.local.waits_through_outages = true;
-    }
-
     /// Whether this member has an invitation, and has not been admitted.
     #[must_use]
     pub fn awaits_admission(&self) -> bool {
         self.local.config.membership.invitation.is_some() && self.local.identity.formed().is_none()
-    }
-
-    /// Ends the wait for an admission, for a host that reads the refusals of relays itself.
-    pub fn give_up_joining(&mut self, reason: String) {
-        if self.awaits_admission() {
-            self.enter_refused(reason.into());
-        }
     }
 
     /// Gives the lease of an invitation an id with its [deadline]. This precedes the routing of a

@@ -34,15 +34,8 @@ pub(super) fn compares_after_start(local: &Local) -> bool {
 }
 
 impl Node {
-    /// Holds back all clients until a majority of the voters has confirmed this member's data, or
-    /// the timeout of a request has passed. Call it before the first input.
-    pub fn compare_before_serving(&mut self) {
-        if compares_after_start(&self.local) {
-            self.initial_check = InitialCheck::Pending;
-        }
-    }
-
-    /// The state of the check that [`Self::compare_before_serving`] has begun.
+    /// The state of the check that [the host](crate::Hosting::compares_before_serving) has asked
+    /// for.
     pub fn initial_check(&self) -> InitialCheck {
         self.initial_check
     }

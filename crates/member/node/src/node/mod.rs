@@ -6,6 +6,7 @@
 
 mod bootstrap;
 mod clients;
+mod control;
 mod envelopes;
 mod flush;
 mod guests;
@@ -34,7 +35,6 @@ use mvcc::Budget;
 use mvcc::base::SharedBase;
 use wal::Recovered;
 
-pub use self::flush::FinalFlush;
 pub use self::initial_check::InitialCheck;
 use crate::clients::caller::SessionAddress;
 use crate::clients::sessions::Sessions;
@@ -47,7 +47,6 @@ use crate::host::config::{Config, StartError, check_config};
 use crate::host::io::{Input, Output};
 use crate::host::outbox::{OnDurable, Outbox};
 use crate::host::phase::Phase;
-use crate::host::policies::Policies;
 use crate::host::status::Reporter;
 use crate::identity::private_key::Keys;
 use crate::identity::{Identity, raft_start, roster, stored};
@@ -78,8 +77,6 @@ pub struct Node {
     /// Whether the last turn has left work for the next one. [`Self::poll`] then returns `None`
     /// between the turns, so that the host can handle other events.
     must_yield: bool,
-    /// Whether leases never expire: see [`Self::freeze_leases`].
-    has_frozen_leases: bool,
     /// The messages of clients that this member cannot serve yet, in order.
     queued: VecDeque<queue::Queued>,
     initial_check: InitialCheck,
@@ -126,21 +123,12 @@ impl Node {
     /// Starts a node from the contents of its directory: its log, and the base that
     /// [`generation`](crate::generation) names.
     pub fn new(
-        config: Config,
-        now: u64,
-        recovered: &Recovered,
-        base: Option<SharedBase>,
-    ) -> Result<Self, StartError> {
-        Self::open(config, now, recovered, base, Policies::USUAL)
-    }
-
-    fn open(
         mut config: Config,
         now: u64,
         recovered: &Recovered,
         base: Option<SharedBase>,
-        policies: Policies,
     ) -> Result<Self, StartError> {
+        let policies = sleep::policies(&config)?;
         check_config(&mut config)?;
         // Only peers ask for earlier boots, and each boot writes the whole list.
         let boots_kept = if policies.is_standalone() { 1 } else { BOOTS_KEPT };
@@ -168,6 +156,7 @@ impl Node {
         let others = others.filter(|_| identity.formation().is_none());
         let key = identity.formation().map_or(config.cluster_key, Formation::cluster_key);
         let mut peers = Peers::new(others, key, Noise::new(config.entropy.clone(), rng.next()));
+        peers.has_ports = config.hosting.links_by_ports;
         if !policies.is_standalone() {
             let (keys, record) = Keys::open(&config, &recovered.slots)?;
             peers.keys = Some(keys);
@@ -190,11 +179,8 @@ impl Node {
             outbox,
             reporter: Reporter::default(),
             notices: Vec::new(),
-            invitation_refusal: None,
             invitation_serial: 0,
             offline: None,
-            waits_through_outages: false,
-            orders_puts: false,
             requests: 0,
             lease_counts: <_>::default(),
             policies,
@@ -203,35 +189,20 @@ impl Node {
         let scheduler = StoreScheduler::new(stored(&recovered.slots)?, flushed);
         let at = local.now();
         let compares = initial_check::compares_after_start(&local);
-        let start = Start { raft: raft_start, scheduler, at, compares, ..Start::default() };
-        let stage = Stage::Forming(Box::new(start), Box::default());
-        let queued = VecDeque::new();
-        let initial_check = InitialCheck::Off;
-        let must_yield = false;
-        let has_frozen_leases = false;
-        Ok(Self { local, state, stage, must_yield, has_frozen_leases, queued, initial_check })
-    }
-
-    /// Invalidates the tokens that were issued before this start, as a restart of etcd does.
-    /// Members in browsers do not call this, because they restart often. Call it before the first
-    /// input.
-    pub fn void_earlier_logins(&mut self) {
-        if let Stage::Forming(start, _) = &mut self.stage {
+        let mut start = Start { raft: raft_start, scheduler, at, compares, ..Start::default() };
+        if local.config.hosting.voids_earlier_logins {
             start.tokens.ignore_up_to(start.raft.last_index());
         }
-    }
-
-    /// Tells the node that its direct links are message ports, or as fast. Messages on them are not
-    /// cut into fragments, and [`summarize`](crate::summarize) tells their kinds for a page.
-    pub fn link_by_ports(&mut self) {
-        self.local.peers.has_ports = true;
-    }
-
-    /// Makes this member's puts of one key apply in the order of their arrival, also across changes
-    /// of leader, so that a client can pipeline them. Unless the member leads, it forwards them one
-    /// at a time, and later writes wait behind them.
-    pub fn order_puts(&mut self) {
-        self.local.orders_puts = true;
+        let initial_check = match compares && local.config.hosting.compares_before_serving {
+            true => InitialCheck::Pending,
+            false => InitialCheck::Off,
+        };
+        let stage = Stage::Forming(Box::new(start), Box::default());
+        let queued = VecDeque::new();
+        let mut node = Self { local, state, stage, must_yield: false, queued, initial_check };
+        node.expect_dials();
+        node.wake_from_sleep();
+        Ok(node)
     }
 
     /// The id of this member's directory.
@@ -244,7 +215,10 @@ impl Node {
     /// back. Call [`Self::poll`] until it returns `None` before waiting for more events.
     pub fn handle(&mut self, now: u64, input: Input<'_>) {
         if self.local.is_over() {
-            return;
+            return self.handle_after_leaving(input);
+        }
+        if let Input::Control(control) = input {
+            return self.control(now, control);
         }
 
         self.advance_time(now);
@@ -261,7 +235,7 @@ impl Node {
         );
         let Self { local, state, stage, .. } = self;
         match input {
-            Input::Tick => {}
+            Input::Tick | Input::FinalFlush | Input::Control(_) => {}
             Input::Resumed => local.peers.handle_resume(),
             Input::LinkUp { link, kind } => self.link_up(link, kind),
             Input::LinkDown { link } => self.link_down(link),
@@ -301,13 +275,26 @@ impl Node {
     /// blocked for long. [`Self::wake_at`] returns when to continue.
     #[must_use]
     pub fn poll(&mut self) -> Option<Output> {
+        if let Some(news) = self.take_news() {
+            return Some(news);
+        }
+        if self.local.phase == Phase::Flushing {
+            return self.poll_final_flush();
+        }
+
         if self.local.outbox.is_empty()
             && !self.local.is_over()
             && !std::mem::take(&mut self.must_yield)
         {
             self.turn();
             self.must_yield = self.has_pending_work();
+            if let Some(news) = self.take_news() {
+                // A turn without other outputs ends the polling, whether or not it has news.
+                self.must_yield |= self.local.outbox.is_empty();
+                return Some(news);
+            }
         }
+
         let leads = self.stage.raft().is_some_and(RaftNode::is_leader);
         let next = sidecar::changed_state(&mut self.local, &self.state, self.stage.space(), leads)
             .or_else(|| self.local.outbox.pop().map(redirect));

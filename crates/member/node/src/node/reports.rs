@@ -7,7 +7,7 @@ use api::report::{MemberReport, Role};
 
 use super::{Node, Stage};
 use crate::comparison::Outcome;
-use crate::host::notice::Notice;
+use crate::host::io::Output;
 use crate::host::phase::Phase;
 use crate::host::status::Counts;
 use crate::state::log_tail;
@@ -49,9 +49,16 @@ impl Node {
         self.state.users.stored()
     }
 
-    /// Takes the events for the host's log, oldest first.
-    pub fn take_notices(&mut self) -> Vec<Notice> {
-        std::mem::take(&mut self.local.notices)
+    /// Takes the next output that only informs the host. These precede the outbox, so that the host
+    /// knows of an expiry before it gets the deletions of the lease's keys.
+    pub(super) fn take_news(&mut self) -> Option<Output> {
+        if !self.state.schedule.expiries.is_empty() {
+            return Some(Output::Expired(std::mem::take(&mut self.state.schedule.expiries)));
+        }
+        if !self.local.notices.is_empty() {
+            return Some(Output::Notice(self.local.notices.remove(0)));
+        }
+        None
     }
 
     /// The result of the last comparison of this member's data with that of others.
@@ -131,7 +138,11 @@ impl Node {
             Phase::Refused(reason) => Role::Refused(reason.clone()),
             Phase::Halted(reason) => Role::Halted(reason.clone()),
             Phase::Starting | Phase::Forming => Role::Waiting { awaited: self.local.awaited() },
-            Phase::Running | Phase::Leaving { .. } | Phase::Left => match self.stage.raft() {
+            Phase::Running
+            | Phase::Leaving { .. }
+            | Phase::Left
+            | Phase::Flushing
+            | Phase::Flushed => match self.stage.raft() {
                 Some(raft) if raft.is_leader() => Role::Leader,
                 Some(raft) if raft.is_candidate() => Role::Candidate,
                 _ => Role::Follower,

@@ -12,41 +12,28 @@
 //! the revocations, and so reports them.
 
 use api::session::ClientMessage;
-use mvcc::base::SharedBase;
-use wal::Recovered;
 
 use super::overdue::Awaited;
 use super::{Node, Stage};
 use crate::host::config::{Config, StartError};
 use crate::host::phase::Phase;
 use crate::host::policies::Policies;
-use crate::retention::Retention;
 use crate::space::quota::makes_room_for;
 use crate::state::schedule::Upkeep;
 
 /// The time for which a write, and all requests behind it, may wait for room in the quota.
 const ROOM_WAIT_MS: u64 = 100;
 
-impl Node {
-    /// Like [`Self::new`], for a member that sleeps. It takes no further members, compacts its
-    /// history by itself, and needs no ticks at rest. The host's clock must be the wall clock.
-    pub fn sleeping(
-        config: Config,
-        now: u64,
-        recovered: &Recovered,
-        base: Option<SharedBase>,
-        retention: Retention,
-    ) -> Result<Self, StartError> {
-        if config.initial.len() != 1 || config.membership.joins {
-            return Err(StartError::Config("a member that sleeps must be the only one".into()));
-        }
-        let mut node = Self::open(config, now, recovered, base, Policies::sleeping(retention))?;
-        // The boot and the new term share one sync: no peer hears of them, and clients wait for the
-        // term's first entry.
-        node.start_raft();
-        Ok(node)
+/// The policies of a member with this configuration.
+pub(super) fn policies(config: &Config) -> Result<Policies, StartError> {
+    let Some(sleep) = config.hosting.sleep else { return Ok(Policies::USUAL) };
+    if config.initial.len() != 1 || config.membership.joins {
+        return Err(StartError::Config("a member that sleeps must be the only one".into()));
     }
+    Ok(Policies::sleeping(sleep.retention))
+}
 
+impl Node {
     /// The wall time of a sleeping member's next deadline or compaction, or `u64::MAX` if there is
     /// none. The host has to run the member then. `None` while it is catching up with the clock.
     pub fn alarm_at(&self) -> Option<u64> {
@@ -63,38 +50,20 @@ impl Node {
         self.state.store.lease_count() - self.state.schedule.overdue(now).count()
     }
 
-    /// Replaces the retention of a sleeping member.
-    pub fn set_retention(&mut self, retention: Retention) {
-        if let Some(current) = &mut self.local.policies.retention {
-            *current = Retention { kept_from: current.kept_from, ..retention };
-        }
-    }
-
-    /// Sets [`Retention::kept_from`] of a sleeping member. The log has no record of it.
-    pub fn keep_history_from(&mut self, revision: i64) {
-        if let Some(retention) = &mut self.local.policies.retention {
-            retention.kept_from = revision;
-        }
-    }
-
-    /// Takes the revisions at which a sleeping member's leases have expired, as the first and the
-    /// last of each run. After a start it has those of the replayed log again.
-    pub fn take_expiries(&mut self) -> Vec<(i64, i64)> {
-        std::mem::take(&mut self.state.schedule.expiries)
-    }
-
     /// The long work that a sleeping member has in progress.
     pub fn upkeep(&self) -> Upkeep {
         let Stage::Running(running) = &self.stage else { return Upkeep::default() };
         running.upkeep(&self.local, &self.state)
     }
 
-    /// Continues the work of a sleeping member's last run. Call it before the first poll.
-    /// `has_copy` is set if the host has kept an incomplete copy of the store's file.
-    /// `requested_generation` is that of the last [`Upkeep`].
-    pub fn resume_upkeep(&mut self, has_copy: bool, requested_generation: u64) {
+    /// Starts raft in a member that sleeps, and continues the work of its last run.
+    pub(super) fn wake_from_sleep(&mut self) {
+        let Some(sleep) = self.local.config.hosting.sleep else { return };
+        // The boot and the new term share one sync: no peer hears of them, and clients wait for the
+        // term's first entry.
+        self.start_raft();
         if let Some(running) = self.stage.running() {
-            running.resume_upkeep(has_copy, requested_generation);
+            running.resume_upkeep(sleep.has_copy, sleep.requested_generation);
         }
     }
 

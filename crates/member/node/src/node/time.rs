@@ -12,19 +12,6 @@ impl Node {
         self.rests_until().unwrap_or_else(|| self.local.clock.on_host(self.next_tick()))
     }
 
-    /// Tells the node the date, in milliseconds since 1970, at the time `now` of the host's clock.
-    /// A host whose clocks can drift apart calls it before each input. Invitations end by the date;
-    /// without one, they end only with their leases.
-    pub fn set_date(&mut self, now: u64, date_ms: u64) {
-        self.local.clock.set_date(now, date_ms);
-    }
-
-    /// Stops leases from expiring. This is for a copy of a cluster, in which the holders of leases
-    /// cannot renew them.
-    pub fn freeze_leases(&mut self) {
-        self.has_frozen_leases = true;
-    }
-
     fn next_tick(&self) -> Time {
         if self.has_pending_work() {
             return self.local.now();
@@ -100,7 +87,8 @@ impl Node {
             // Leases do not age while the process is stalled. Ticks are always a little late, so
             // only the part of a gap beyond two ticks counts as a stall.
             let stalled = gap.saturating_sub(2 * tick);
-            running.stall_leases(if self.has_frozen_leases { gap } else { stalled });
+            let is_frozen = self.local.config.hosting.freezes_leases;
+            running.stall_leases(if is_frozen { gap } else { stalled });
         }
         while self.local.clock.take_tick(tick) {
             self.tick();

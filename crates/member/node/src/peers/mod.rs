@@ -74,7 +74,7 @@ pub(crate) struct Peers {
     /// other, so a peer's silence counts only from then on.
     followed_at: Time,
     pub(crate) noise: Noise,
-    /// Whether direct links are [ports](crate::Node::link_by_ports).
+    /// Whether direct links are [ports](crate::Hosting::links_by_ports).
     pub(crate) has_ports: bool,
     /// The time at which a guest that no leader has greeted begins its next deferred handshake.
     pub(crate) next_greeting_at: Option<Time>,

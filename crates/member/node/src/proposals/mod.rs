@@ -13,7 +13,7 @@
 //! has gone is not sent again: it could overwrite a newer one.
 //!
 //! A write that is proposed again may come after a later one. A member that
-//! [orders puts](crate::Node::order_puts) prevents that for the puts of one key.
+//! [orders puts](crate::Hosting::orders_puts) prevents that for the puts of one key.
 
 pub(crate) mod dedup;
 

@@ -139,7 +139,7 @@ impl Frontend<'_> {
         }
     }
 
-    /// Rejects what an [offline](crate::Node::set_offline) member cannot serve.
+    /// Rejects what an [offline](crate::Control::Offline) member cannot serve.
     fn check_online(&self, credentials: Option<&Credentials>, is_local: bool) -> Result<()> {
         let is_own = credentials.is_some_and(|credentials| credentials.is_own);
         match &self.local.offline {

@@ -1,4 +1,4 @@
-//! What a [sleeping](crate::Node::sleeping) member has to do by the wall clock: revoke leases and
+//! What a [sleeping](crate::Sleep) member has to do by the wall clock: revoke leases and
 //! compact the history. Such a member writes the time into its commands. So the schedule follows
 //! from the log, and is durable before a grant or a renewal is answered.
 //!
@@ -32,7 +32,7 @@ pub struct Upkeep {
     /// Whether the member deletes compacted history, or copies its file.
     pub is_busy: bool,
     /// The generation of the store's file for which a caller of Defragment has asked, or 0. The log
-    /// has no record of it, so the host keeps it for [`Node::resume_upkeep`](crate::Node).
+    /// has no record of it, so the host keeps it for [`Sleep`](crate::Sleep).
     pub requested_generation: u64,
 }
 

@@ -23,7 +23,7 @@ use crate::local::reachable_leader;
 use crate::proposals::dedup::WriteStatus;
 
 /// The longest time for which a guest repeats a write, unless it
-/// [waits through outages](crate::Node::wait_through_outages).
+/// [waits through outages](crate::Hosting::waits_through_outages).
 pub const REPEAT_MS: u64 = 60_000;
 
 impl Proposer<'_> {

@@ -86,7 +86,9 @@ impl Writer<'_> {
         let me = self.local.requester(self.raft.id());
         let deadline = self.local.request_deadline();
         let ordered_key = match &request {
-            Request::Put(put) if self.local.orders_puts => Some(crate::rng::fingerprint(&put.key)),
+            Request::Put(put) if self.local.config.hosting.orders_puts => {
+                Some(crate::rng::fingerprint(&put.key))
+            }
             _ => None,
         };
         let command = match takes_reserve {
@@ -101,7 +103,7 @@ impl Writer<'_> {
         }
         let rules = self.local.rules(self.state);
         if self.state.members.get(self.raft.id()).is_some_and(|me| rules.is_guest(me)) {
-            let waits = self.local.waits_through_outages;
+            let waits = self.local.config.hosting.waits_through_outages;
             let until = if waits { Time::NEVER } else { self.local.now() + REPEAT_MS };
             self.proposals.repeat_last_until(until);
         }
@@ -167,7 +169,10 @@ impl Writer<'_> {
 
     /// Rejects an invitation whose link would lead to a host that admits nobody.
     fn check_entrance(&self, caller: Caller) -> Result<()> {
-        match (&self.local.invitation_refusal, self.local.sessions.origin(caller.session)) {
+        match (
+            &self.local.config.hosting.invitation_refusal,
+            self.local.sessions.origin(caller.session),
+        ) {
             (_, Some(Origin::Link(link))) if self.local.peers.is_foreign_relay(link) => Ok(()),
             (Some(reason), _) => Err(Error::Other(Code::FailedPrecondition, reason.clone())),
             (None, _) => Ok(()),
