@@ -1,28 +1,20 @@
 //! A member as its JavaScript host sees it: the sans-IO node, with its log and its store.
 
-use std::collections::VecDeque;
-
-use api::limits::RequestLimits;
 use api::report::MemberReport;
 use api::session::{ClientMessage, Request};
 use api::sidecar::{FromSidecar, SidecarTasks};
 use api::{Message, Reason};
 use callers::Callers;
+use driver::{Driver, Task};
 use kvorum_disk::Disk;
-use node::{Control, Hashing, Input, LinkId, LinkKind, Node, Output, Retention};
+use node::{Control, Input, LinkId, LinkKind, Output, Retention};
 use serde::Serialize;
-use storage::{Journal, Opened, Progress, StoreWorker};
+use storage::Opened;
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
 use crate::host::Host;
 use crate::{heap, panic};
-
-/// Password hashing rounds per step. A hash takes about a thousand rounds.
-const HASH_ROUNDS: u64 = 100;
-
-/// The time by which a request is in the log, or has timed out.
-const REQUEST_LIFE_MS: f64 = 8000.0;
 
 /// The interval at which the free space of the disk is measured.
 const MEASURE_INTERVAL_MS: f64 = 1000.0;
@@ -45,25 +37,13 @@ pub enum Work {
 /// log entries into one disk write, and one message to each peer.
 #[wasm_bindgen]
 pub struct Member {
-    node: Node,
-    journal: Journal<Disk>,
-    store_worker: StoreWorker<Disk>,
+    driver: Driver<Disk>,
     pub(crate) host: Host,
     pub(crate) callers: Callers,
-    /// The queue of passwords to hash.
-    hashings: VecDeque<Hashing>,
-    /// The numbers of the last log batch that was queued for writing, and of the last synced one.
-    queued_batch: u64,
-    synced_batch: u64,
-    finished_jobs: u32,
     torn: Option<String>,
     has_low_memory: bool,
     /// The retention that begins with the first write of a client.
     deferred_retention: Option<Retention>,
-    /// The size of the largest request for which the log's reserve has space.
-    reserved_request_bytes: usize,
-    /// The time of the last request that needed more than half of that space.
-    large_request_at: f64,
     /// The disk and the time of its last measurement. A member that sleeps measures nothing.
     measured: Option<(Disk, f64)>,
 }
@@ -88,37 +68,31 @@ impl Member {
             opened = opened.with_reserve()?;
         }
         disk.mark_in_use();
-        let Opened { journal, mut store_worker, recovered, base } = opened;
         if profile.has_small_store() {
-            store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
+            opened.store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
         }
+        let torn = opened.recovered.torn.as_ref().map(ToString::to_string);
+
         let mut deferred_retention = None;
-        if let Some(sleep) = &mut config.hosting.sleep {
-            sleep.has_copy = store_worker.copied().is_some();
-            if options.compacts_after_write() == Some(true) {
-                deferred_retention = Some(std::mem::take(&mut sleep.retention));
-            }
+        if let Some(sleep) = &mut config.hosting.sleep
+            && options.compacts_after_write() == Some(true)
+        {
+            deferred_retention = Some(std::mem::take(&mut sleep.retention));
         }
-        let mut node = Node::new(config, millis(now), &recovered, base)?;
+        let mut driver = Driver::start(config, millis(now), opened)?;
+        if profile.has_small_files {
+            driver.reserve_by_requests();
+        }
         let tasks = SidecarTasks { follows: false, archives: options.archives() == Some(true) };
-        node.handle(millis(now), Input::Sidecar(tasks.into()));
-        let last_batch = recovered.next - 1;
-        let torn = recovered.torn.map(|torn| torn.to_string());
+        driver.node.handle(millis(now), Input::Sidecar(tasks.into()));
+
         let mut member = Self {
-            node,
-            journal,
-            store_worker,
+            driver,
             host,
             callers,
-            hashings: VecDeque::new(),
-            queued_batch: last_batch,
-            synced_batch: last_batch,
-            finished_jobs: 0,
             torn,
             has_low_memory: profile.has_low_memory,
             deferred_retention,
-            reserved_request_bytes: if profile.has_small_files { 0 } else { usize::MAX },
-            large_request_at: now,
             measured: (!profile.is_store).then(|| (disk.clone(), f64::NEG_INFINITY)),
         };
         member.drain(now);
@@ -196,15 +170,15 @@ impl Member {
         self.control(now, Control::Date(millis(date)));
     }
 
-    /// See [`Node::admits`].
+    /// See [`node::Node::admits`].
     pub fn admits(&self, ticket: &[u8]) -> bool {
-        self.node.admits(ticket)
+        self.driver.node.admits(ticket)
     }
 
-    /// See [`Node::has_member`].
+    /// See [`node::Node::has_member`].
     #[wasm_bindgen(js_name = hasMember)]
     pub fn has_member(&self, ticket: &[u8]) -> bool {
-        self.node.has_member(ticket)
+        self.driver.node.has_member(ticket)
     }
 
     /// See [`Control::Offline`].
@@ -221,45 +195,36 @@ impl Member {
     /// Writes and syncs all batches since the last call, with one flush. Returns true if the disk
     /// is full, in which case the host retries later.
     pub fn sync(&mut self, now: f64) -> bool {
-        if self.synced_batch == self.queued_batch && !self.journal.needs_retry() {
-            return false;
+        if let Err(error) = self.driver.persist(millis(now)) {
+            self.fail(&error.to_string());
         }
-        self.narrow_reserve(now);
-        match self.journal.sync() {
-            Ok(number) => {
-                self.report_space(now);
-                if number > self.synced_batch {
-                    self.synced_batch = number;
-                    self.handle(now, Input::Persisted { number });
-                }
-            }
-            Err(error) => self.fail(&error.to_string()),
-        }
-        self.journal.needs_retry()
+        self.driver.journal.needs_retry()
     }
 
     /// Runs one step of background work: a job of the store, and password hashing.
     pub fn work(&mut self, now: f64) -> Work {
-        let job = self.step_job(now);
-        if let Some(hashing) = self.hashings.front_mut()
-            && hashing.step(HASH_ROUNDS)
-            && let Some(hashing) = self.hashings.pop_front()
-        {
-            self.handle(now, Input::Hashed(hashing));
+        match self.driver.work(millis(now)) {
+            // If the node starts another job, the host gets a new `wantWork` call.
+            Ok(driver::Work::Done) => Work::Done,
+            Ok(driver::Work::More) => Work::More,
+            Ok(driver::Work::Waiting) => Work::Waiting,
+            Err(error) => {
+                self.fail(&error.to_string());
+                Work::Done
+            }
         }
-        if self.hashings.is_empty() { job } else { Work::More }
     }
 
     /// The time by which to call `tick`.
     #[wasm_bindgen(js_name = wakeAt)]
     pub fn wake_at(&self) -> f64 {
-        self.node.wake_at() as f64
+        self.driver.node.wake_at() as f64
     }
 
-    /// See [`Node::alarm_at`].
+    /// See [`node::Node::alarm_at`].
     #[wasm_bindgen(js_name = alarmAt)]
     pub fn alarm_at(&self) -> Option<f64> {
-        self.node.alarm_at().map(|at| at as f64)
+        self.driver.node.alarm_at().map(|at| at as f64)
     }
 
     /// See [`Control::KeepHistoryFrom`].
@@ -272,72 +237,52 @@ impl Member {
     /// See [`node::Upkeep::is_busy`].
     #[wasm_bindgen(js_name = isBusy)]
     pub fn is_busy(&self) -> bool {
-        self.node.upkeep().is_busy
+        self.driver.node.upkeep().is_busy
     }
 
     /// See [`node::Upkeep::requested_generation`].
     #[wasm_bindgen(js_name = requestedGeneration)]
     pub fn requested_generation(&self) -> f64 {
-        self.node.upkeep().requested_generation as f64
+        self.driver.node.upkeep().requested_generation as f64
     }
 
-    /// The number of jobs that have succeeded since the start. No kill undoes such a job.
+    /// See [`Driver::finished_jobs`].
     #[wasm_bindgen(js_name = finishedJobs)]
     pub fn finished_jobs(&self) -> u32 {
-        self.finished_jobs
+        self.driver.finished_jobs()
     }
 
     /// The size of all versions of all keys, which the quota limits.
     #[wasm_bindgen(js_name = storeBytes)]
     pub fn store_bytes(&self) -> f64 {
-        self.node.counts().store_bytes as f64
+        self.driver.node.counts().store_bytes as f64
     }
 
     /// The revision of the entries that have been applied.
     pub fn revision(&self) -> f64 {
-        self.node.counts().revision as f64
+        self.driver.node.counts().revision as f64
     }
 
     /// The users and roles, as an encoded `StoredAuth`.
     #[wasm_bindgen(js_name = storedAuth)]
     pub fn stored_auth(&self) -> Vec<u8> {
-        self.node.stored_auth().encode_to_vec()
+        self.driver.node.stored_auth().encode_to_vec()
     }
 
     /// The revision of the last compaction.
     #[wasm_bindgen(js_name = compactRevision)]
     pub fn compact_revision(&self) -> f64 {
-        self.node.counts().compact_revision as f64
+        self.driver.node.counts().compact_revision as f64
     }
 
     /// The number of leases in the entries that have been applied, without the overdue ones.
     #[wasm_bindgen(js_name = leaseCount)]
     pub fn lease_count(&self, now: f64) -> usize {
-        self.node.live_leases(millis(now))
+        self.driver.node.live_leases(millis(now))
     }
 }
 
 impl Member {
-    fn step_job(&mut self, now: f64) -> Work {
-        if !self.store_worker.is_busy() {
-            return Work::Done;
-        }
-        match self.store_worker.step() {
-            Ok(Progress::Done(done)) => {
-                self.finished_jobs = self.finished_jobs.wrapping_add(u32::from(done.is_success()));
-                self.handle(now, Input::Done(done));
-                // If the node starts another job, the host gets a new `wantWork` call.
-                Work::Done
-            }
-            Ok(Progress::More) => Work::More,
-            Ok(Progress::Waiting) => Work::Waiting,
-            Err(error) => {
-                self.fail(&error.to_string());
-                Work::Done
-            }
-        }
-    }
-
     pub(crate) fn handle_client_message(&mut self, now: f64, session: f64, message: ClientMessage) {
         if let Some(retention) = self.deferred_retention.take_if(|_| is_write(&message)) {
             self.control(now, Control::Retention(retention));
@@ -346,7 +291,7 @@ impl Member {
     }
 
     fn handle(&mut self, now: f64, input: Input<'_>) {
-        self.node.handle(millis(now), input);
+        self.driver.node.handle(millis(now), input);
     }
 
     fn control(&mut self, now: f64, control: Control) {
@@ -365,31 +310,29 @@ impl Member {
                 self.handle(now, Input::Client { session, message });
             }
         }
-        if self.queued_batch > self.synced_batch {
+        if self.driver.has_unsynced() {
             self.host.want_sync();
         }
     }
 
     fn drain_node(&mut self, now: f64) {
-        while let Some(output) = self.node.poll() {
+        while let Some(task) = self.driver.poll() {
+            let output = match task {
+                Task::Output(output) => output,
+                Task::Sync => continue,
+                Task::Work => {
+                    self.host.want_work();
+                    continue;
+                }
+            };
             match output {
                 Output::Send { link, frame } => {
                     if self.host.send(link, frame) {
-                        self.node.handle(millis(now), Input::LinkFull { link });
+                        self.driver.node.handle(millis(now), Input::LinkFull { link });
                     }
                 }
-                Output::Persist(batch) => {
-                    self.queued_batch = batch.number;
-                    self.journal.push(batch);
-                }
-                Output::Job(job) => {
-                    self.store_worker.begin(job);
-                    self.host.want_work();
-                }
-                Output::Hash(hashing) => {
-                    self.hashings.push_back(hashing);
-                    self.host.want_work();
-                }
+                // The driver keeps these.
+                Output::Persist(_) | Output::Job(_) | Output::Hash(_) => {}
                 Output::Reply { session, message } => {
                     if let Some(message) = self.callers.deliver(session, message, &mut self.host) {
                         self.host.reply(session as f64, message.encode_to_vec());
@@ -416,38 +359,12 @@ impl Member {
         }
     }
 
-    /// Widens the log's reserve for a request of this size. On a full disk the node then refuses
-    /// the request, instead of proposing an entry that would block the log.
+    /// See [`Driver::reserve_for`].
     pub(crate) fn reserve_for(&mut self, now: f64, request_bytes: usize) {
-        let bytes = request_bytes.min(RequestLimits::DEFAULT.bytes);
-        if bytes > self.reserved_request_bytes / 2 {
-            self.large_request_at = now;
-        }
-        if bytes > self.reserved_request_bytes {
-            self.resize_reserve(now, bytes);
-        }
-    }
-
-    /// Halves that space on a full disk, so that one refused request keeps out no smaller ones.
-    fn narrow_reserve(&mut self, now: f64) {
-        let bytes = self.reserved_request_bytes;
-        if (1..usize::MAX).contains(&bytes)
-            && self.journal.needs_retry()
-            && now - self.large_request_at > REQUEST_LIFE_MS
-        {
-            self.large_request_at = now;
-            self.resize_reserve(now, bytes / 2);
-        }
-    }
-
-    fn resize_reserve(&mut self, now: f64, bytes: usize) {
-        let old = std::mem::replace(&mut self.reserved_request_bytes, bytes);
-        match self.journal.resize_reserve(bytes as i64 - old as i64) {
-            Ok(()) => self.report_space(now),
+        match self.driver.reserve_for(millis(now), request_bytes) {
+            Ok(true) => self.host.want_sync(),
+            Ok(false) => {}
             Err(error) => self.fail(&error.to_string()),
-        }
-        if self.journal.needs_retry() {
-            self.host.want_sync();
         }
     }
 
@@ -459,16 +376,6 @@ impl Member {
             *at = now;
             let bytes = disk.free_bytes();
             self.control(now, Control::DiskFree(bytes));
-        }
-    }
-
-    /// Reports the free space of the log to the node, if it has changed.
-    fn report_space(&mut self, now: f64) {
-        if let Some(free_space) = self.journal.free_space() {
-            self.node.handle(
-                millis(now),
-                Input::FreeSpace { bytes: free_space.bytes, low: free_space.low },
-            );
         }
     }
 

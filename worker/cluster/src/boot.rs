@@ -1,16 +1,13 @@
 //! One run of a member: the node with its log and its store, behind the filter of the faults.
 
-use std::collections::VecDeque;
-
 use api::Reason;
 use api::report::MemberReport;
 use api::session::{Answer, ClientMessage, ServerMessage};
 use callers::Leaderless;
+use driver::{Driver, Task};
 use faults::{Faults, Filter, WatchStep};
-use node::{Config, Hashing, Input, LinkKind, Node, Output};
-use storage::{
-    Journal, LogOptions, MemDirectory, Opened, Progress, StoreWorker, StoreWorkerOptions,
-};
+use node::{Config, Input, LinkKind, Output};
+use storage::{LogOptions, MemDirectory, Opened, StoreWorkerOptions};
 
 use crate::Time;
 use crate::calls::Calls;
@@ -28,17 +25,12 @@ const STORE: StoreWorkerOptions = StoreWorkerOptions {
     resumes_copy: false,
     sweeps: false,
 };
-/// Password hashing rounds per turn.
-const HASH_ROUNDS: u64 = 100;
 /// The steps in which a log's file grows. Zeros take memory, and time when they are saved.
 const PREALLOCATE_BYTES: u64 = 64 * 1024;
 
 pub(crate) struct Boot {
     index: usize,
-    node: Node,
-    journal: Journal<MemDirectory>,
-    store_worker: StoreWorker<MemDirectory>,
-    hashings: VecDeque<Hashing>,
+    driver: Driver<MemDirectory>,
     filter: Filter,
     pub(crate) calls: Calls,
     /// What clients have done since the last turn.
@@ -63,17 +55,13 @@ impl Boot {
     ) -> Result<Self, String> {
         let log = LogOptions { preallocate: PREALLOCATE_BYTES, ..LogOptions::new(config.nonce, 0) };
         let opened = Opened::open(directory.clone(), log, STORE, node::generation);
-        let Opened { journal, store_worker, recovered, base } =
-            opened.map_err(|error| error.to_string())?;
+        let opened = opened.map_err(|error| error.to_string())?;
         let filter = Filter::new(faults.clone(), &config.name);
         let calls = Calls::new(config.limits.requests, Leaderless::new(config.timing.election_ms));
-        let node = Node::new(config, now, &recovered, base).map_err(|it| it.to_string())?;
+        let driver = Driver::start(config, now, opened).map_err(|it| it.to_string())?;
         Ok(Self {
             index,
-            node,
-            journal,
-            store_worker,
-            hashings: VecDeque::new(),
+            driver,
             filter,
             calls,
             inbox: Vec::new(),
@@ -87,11 +75,10 @@ impl Boot {
 
     /// The time of the next turn, unless something arrives before.
     pub(crate) fn wake_at(&self, now: Time) -> Time {
-        let has_jobs = self.store_worker.is_busy() || !self.hashings.is_empty();
-        if self.has_input || has_jobs || !self.inbox.is_empty() {
+        if self.has_input || self.driver.has_work() || !self.inbox.is_empty() {
             return now;
         }
-        self.node.wake_at().min(self.filter.wake_at().unwrap_or(Time::MAX))
+        self.driver.node.wake_at().min(self.filter.wake_at().unwrap_or(Time::MAX))
     }
 
     /// Sends the node a message of a fault.
@@ -128,7 +115,7 @@ impl Boot {
         for (session, answer) in self.filter.time_out(now) {
             self.calls.deliver(session, ServerMessage::Response(answer));
         }
-        self.work(now)?;
+        self.driver.work(now).map_err(|error| error.to_string())?;
         self.serve_clients(now, out);
         self.drain(now, links)?;
         self.serve_clients(now, out);
@@ -137,20 +124,7 @@ impl Boot {
 
     fn handle(&mut self, now: Time, input: Input<'_>) {
         self.has_input = true;
-        self.node.handle(now, input);
-    }
-
-    /// Runs one step of the store's job, and of the hashing of a password.
-    fn work(&mut self, now: Time) -> Result<(), String> {
-        if self.store_worker.is_busy()
-            && let Progress::Done(done) = self.store_worker.step().map_err(|it| it.to_string())?
-        {
-            self.handle(now, Input::Done(done));
-        }
-        if let Some(hashing) = self.hashings.pop_front_if(|hashing| hashing.step(HASH_ROUNDS)) {
-            self.handle(now, Input::Hashed(hashing));
-        }
-        Ok(())
+        self.driver.node.handle(now, input);
     }
 
     fn serve_clients(&mut self, now: Time, out: &mut Outputs) {
@@ -166,17 +140,12 @@ impl Boot {
 
     /// Carries out the outputs of the node, and syncs its log.
     fn drain(&mut self, now: Time, links: &mut Links) -> Result<(), Reason> {
-        let mut has_batch = false;
-        while let Some(output) = self.node.poll() {
+        while let Some(task) = self.driver.poll() {
+            // The sync follows below, and the work in the next turn.
+            let Task::Output(output) = task else { continue };
             match output {
                 Output::Send { link, frame } => links.send(now, self.index, link, frame),
                 Output::Close { link, .. } => links.close(now, link),
-                Output::Persist(batch) => {
-                    has_batch = true;
-                    self.journal.push(batch);
-                }
-                Output::Job(job) => self.store_worker.begin(job),
-                Output::Hash(hashing) => self.hashings.push_back(hashing),
                 Output::Reply { session, message } => self.reply(now, session, message),
                 Output::Report(report) => {
                     self.filter.record_leader(report.leader.clone());
@@ -184,7 +153,10 @@ impl Boot {
                     (self.report, self.has_news) = (Some(report), true);
                 }
                 Output::Halt(reason) => return Err(reason),
-                Output::Sidecar(_)
+                Output::Persist(_)
+                | Output::Job(_)
+                | Output::Hash(_)
+                | Output::Sidecar(_)
                 | Output::Peers { .. }
                 | Output::Formed(_)
                 | Output::Notice(_)
@@ -193,12 +165,8 @@ impl Boot {
                 | Output::Flushed { .. } => {}
             }
         }
-        self.has_input = false;
-        if has_batch {
-            let number = self.journal.sync().map_err(|error| error.to_string())?;
-            self.handle(now, Input::Persisted { number });
-        }
-        Ok(())
+        self.has_input = self.driver.has_unsynced();
+        self.driver.persist(now).map_err(|error| error.to_string().into())
     }
 
     fn reply(&mut self, now: Time, session: u64, mut message: ServerMessage) {

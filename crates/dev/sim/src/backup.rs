@@ -40,7 +40,7 @@ impl Cluster {
         let put =
             PutRequest { key: "corrupt".into(), value: value.to_owned().into(), ..<_>::default() };
         self.with_machine(name, |machine| {
-            machine.running.iter_mut().for_each(|running| running.node.corrupt(&put));
+            machine.running.iter_mut().for_each(|running| running.driver.node.corrupt(&put));
         });
     }
 }

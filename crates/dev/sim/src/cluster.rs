@@ -194,7 +194,7 @@ impl Cluster {
     /// The node on a machine, if one runs there.
     #[must_use]
     pub fn node(&self, machine: &str) -> Option<&Node> {
-        Some(&self.machines.get(machine)?.running.as_ref()?.node)
+        Some(&self.machines.get(machine)?.running.as_ref()?.driver.node)
     }
 
     /// The last status report (role, term, leader and so on) of the node on a machine.
@@ -299,7 +299,7 @@ impl Cluster {
                 continue;
             }
             let Some(running) = &machine.running else { continue };
-            let at = machine.clock.real(running.node.wake_at()).max(self.agenda.now);
+            let at = machine.clock.real(running.driver.node.wake_at()).max(self.agenda.now);
             let at = at.max(machine.last_tick_at + machine.tick_interval_ms);
             let at = at.max(machine.blocked_until(at));
             if at < wake {

@@ -30,6 +30,8 @@ pub(crate) struct Files {
     pub(crate) is_measured: bool,
     /// Whether the host allocates the reserve when it starts.
     pub(crate) secures_reserve: bool,
+    /// Whether the log's reserve [follows the requests](driver::Driver::reserve_by_requests).
+    pub(crate) reserves_by_requests: bool,
 }
 
 pub(crate) type DiskDirectory = FaultyDirectory<MemDirectory>;
@@ -54,8 +56,13 @@ impl Disk {
         let permanent_faults = Faults { lies, ..Faults::default() };
         let directory =
             FaultyDirectory::new(MemDirectory::with_files(image), permanent_faults.clone());
-        let files =
-            Files { log: LOG, store: STORE_WORKER, is_measured: true, secures_reserve: false };
+        let files = Files {
+            log: LOG,
+            store: STORE_WORKER,
+            is_measured: true,
+            secures_reserve: false,
+            reserves_by_requests: false,
+        };
         Self { directory, permanent_faults, files }
     }
 

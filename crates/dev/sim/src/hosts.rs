@@ -1,8 +1,8 @@
 //! The settings and the controls that each kind of real host gives its node.
 
 use api::frame::CloseCode;
+use driver::Work;
 use node::{Control, Hosting, Input, Notice, Output, Retention};
-use storage::Progress;
 
 use crate::cluster::Cluster;
 use crate::machine::{Machine, Running};
@@ -60,15 +60,15 @@ impl Running {
     pub(crate) fn flush_if_due(&mut self, now: u64) {
         let is_due = match self.flushed_at {
             Some(at) => now >= at + FLUSH_INTERVAL_MS,
-            None if self.node.has_database() => {
+            None if self.driver.node.has_database() => {
                 self.flushed_at = Some(now);
                 false
             }
-            None => self.node.counts().applied > 0,
+            None => self.driver.node.counts().applied > 0,
         };
         if is_due {
             self.flushed_at = Some(now);
-            self.node.handle(now, Input::Control(Control::Flush));
+            self.driver.node.handle(now, Input::Control(Control::Flush));
         }
     }
 }
@@ -80,34 +80,34 @@ impl Machine {
         let running = self.running.as_mut().filter(|_| !self.sync_held)?;
         for batch in running.syncing.take().map(|(_, batches)| batches).unwrap_or_default() {
             self.durable.appended(&batch);
-            running.journal.append(batch).ok()?;
+            running.driver.write(batch).ok()?;
         }
         if !running.has_left {
             return Some(false);
         }
 
-        running.node.handle(now, Input::FinalFlush);
+        running.driver.node.handle(now, Input::FinalFlush);
         let mut persisted = None;
         loop {
-            match running.node.poll() {
+            match running.driver.node.poll() {
                 Some(Output::Persist(batch)) => {
                     self.durable.appended(&batch);
-                    running.journal.append(batch).ok()?;
+                    running.driver.write(batch).ok()?;
                 }
-                Some(Output::Job(job)) => running.store_worker.begin(job),
                 Some(Output::Flushed { is_complete }) => return Some(is_complete),
                 Some(Output::Halt(_)) => return Some(false),
-                Some(_) => {}
-                None if running.store_worker.is_busy() => match running.store_worker.step().ok()? {
-                    Progress::Done(done) => running.node.handle(now, Input::Done(done)),
-                    Progress::More => {}
-                    Progress::Waiting => return None,
-                },
+                Some(output) => drop(running.driver.dispatch(output)),
+                None if running.driver.has_work() => {
+                    if running.driver.work(now).ok()? == Work::Waiting {
+                        return None;
+                    }
+                }
                 None => {
-                    let number = running.journal.sync().ok().filter(|it| Some(*it) != persisted)?;
+                    let number =
+                        running.driver.sync(now).ok().filter(|it| Some(*it) != persisted)?;
                     self.durable.synced(number);
                     persisted = Some(number);
-                    running.node.handle(now, Input::Persisted { number });
+                    running.driver.deliver_results(now);
                 }
             }
         }
@@ -156,15 +156,17 @@ impl Cluster {
 
     /// Takes the notices that a machine's node has given since the last call.
     pub(crate) fn take_notices(&mut self, name: &str) -> Vec<Notice> {
-        let running = self.machines.get_mut(name).and_then(|machine| machine.running.as_mut());
-        running.map(|running| std::mem::take(&mut running.notices)).unwrap_or_default()
+        self.running_mut(name).map(|it| std::mem::take(&mut it.notices)).unwrap_or_default()
     }
 
     /// Passes a control to the node on a machine, if it runs.
     fn control(&mut self, name: &str, control: Control) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         if let Some(running) = &mut machine.running {
-            running.node.handle(machine.clock.local(self.agenda.now), Input::Control(control));
+            running
+                .driver
+                .node
+                .handle(machine.clock.local(self.agenda.now), Input::Control(control));
         }
     }
 }

@@ -1,12 +1,13 @@
-//! A machine: a directory and the process that runs on it. The process consists of a node and its
-//! *host*, which does the node's I/O.
+//! A machine: a directory and the process that runs on it. The process consists of a [`Driver`]
+//! and its *host*, which decides when each step of the driver runs.
 
 use api::identity::Incarnation;
 use api::report::MemberReport;
+use driver::{Driver, Work};
 use node::{
     Control, Hosting, Input, Logins, MembershipConfig, Node, Notice, Output, Sleep, Timing, Urls,
 };
-use storage::{Batch, Crash, Fault, FreeSpace, Journal, Opened, Progress, StoreWorker};
+use storage::{Batch, Crash, Fault};
 
 use crate::clock::{Event, HostClock};
 use crate::cluster::{Cluster, Links, Settings};
@@ -27,6 +28,8 @@ pub(crate) enum SyncMode {
     Serial,
     /// The node gets no input during a sync, as in a host with one thread.
     Blocking,
+    /// As `Overlapping`, but a batch is written only by its sync, as in wasm.
+    WritingLate,
 }
 
 /// A directory, and the settings of the member that is started on it.
@@ -89,9 +92,7 @@ pub(crate) struct Machine {
 pub(crate) struct Running {
     /// The id of this process, unique in the cluster. Events for earlier processes are dropped.
     pub(crate) process_id: u64,
-    pub(crate) node: Node,
-    pub(crate) journal: Journal<DiskDirectory>,
-    pub(crate) store_worker: StoreWorker<DiskDirectory>,
+    pub(crate) driver: Driver<DiskDirectory>,
     /// Whether an [`Event::CheckFreeSpace`] is scheduled.
     pub(crate) is_space_check_scheduled: bool,
     /// The end of the sync in progress, unless syncs overlap, and the batches that wait for it.
@@ -216,7 +217,11 @@ impl Cluster {
     }
 
     pub(crate) fn node_mut(&mut self, name: &str) -> Option<&mut Node> {
-        Some(&mut self.machines.get_mut(name)?.running.as_mut()?.node)
+        Some(&mut self.running_mut(name)?.driver.node)
+    }
+
+    pub(crate) fn running_mut(&mut self, name: &str) -> Option<&mut Running> {
+        self.machines.get_mut(name)?.running.as_mut()
     }
 
     /// Starts a node on the machine's directory.
@@ -229,13 +234,12 @@ impl Cluster {
             return Err("it runs already".into());
         }
         let mut config = machine.config(&self.settings, Incarnation(incarnation), nonce);
-        let opened = machine.disk.open(log_id, self.settings.sleeps.is_some())?;
-        let Opened { journal, store_worker, mut recovered, base } = opened;
+        let mut opened = machine.disk.open(log_id, self.settings.sleeps.is_some())?;
         if let Some(fault) = self.settings.host_fault {
-            fault.forget(&mut recovered, base.as_ref());
+            fault.forget(&mut opened.recovered, opened.base.as_ref());
         }
-        let has_formed =
-            node::owner(&recovered).is_ok_and(|owner| owner.is_some_and(|o| o.has_formed));
+        let owner = node::owner(&opened.recovered);
+        let has_formed = owner.is_ok_and(|owner| owner.is_some_and(|owner| owner.has_formed));
         machine.dials.0.clone_from(&machine.initial);
         machine.dials.0.retain(|member| !has_formed && *member != machine.member);
         let now = machine.clock.local(self.agenda.now);
@@ -243,12 +247,12 @@ impl Cluster {
         if is_dialing {
             config.hosting.dials.clone_from(&machine.dials.0);
         }
-        if let Some(sleep) = &mut config.hosting.sleep {
-            sleep.has_copy = store_worker.copied().is_some();
+        let mut driver = Driver::start(config, now, opened).map_err(|error| error.to_string())?;
+        driver.node.handle(now, Input::Control(Control::Date(self.agenda.now)));
+        if machine.disk.files.reserves_by_requests {
+            driver.reserve_by_requests();
         }
-        let mut node = Node::new(config, now, &recovered, base).map_err(|e| e.to_string())?;
-        node.handle(now, Input::Control(Control::Date(self.agenda.now)));
-        self.trace.keyring.add(&node);
+        self.trace.keyring.add(&driver.node);
         self.last_process_id += 1;
         let process_id = self.last_process_id;
         if is_dialing {
@@ -258,9 +262,7 @@ impl Cluster {
         (machine.has_waiting_sync, machine.report) = (false, None);
         machine.running = Some(Running {
             process_id,
-            node,
-            journal,
-            store_worker,
+            driver,
             is_space_check_scheduled: false,
             syncing: None,
             conn: None,
@@ -438,26 +440,41 @@ impl Cluster {
             machine.has_waiting_sync = true;
             return;
         }
+        let now = machine.clock.local(self.agenda.now);
         let Some(running) = machine.process(process_id) else { return };
         if running.syncing.as_ref().is_some_and(|(end, _)| self.agenda.now < *end) {
             return;
         }
         let waiting = running.syncing.take().map(|(_, batches)| batches).unwrap_or_default();
-        let Ok(number) = running.journal.sync() else { return self.disk_failed(name) };
-        if running.journal.needs_retry()
-            && !std::mem::replace(&mut running.is_space_check_scheduled, true)
-        {
-            self.agenda.after(
-                FULL_DISK_RETRY_MS,
-                Event::CheckFreeSpace { machine: name.into(), process_id },
-            );
-        }
+        let Ok(number) = running.driver.sync(now) else { return self.disk_failed(name) };
         if !self.settings.has_lying_disks() {
             machine.durable.synced(number);
         }
+        self.retry_if_full(name);
         self.persist(name, waiting);
-        self.report_space(name);
-        self.input(name, Input::Persisted { number });
+        self.deliver_results(name);
+    }
+
+    /// Schedules another sync if the disk of a machine is full, unless one is scheduled.
+    fn retry_if_full(&mut self, name: &str) {
+        let Some(running) = self.running_mut(name) else { return };
+        if running.driver.journal.needs_retry() && !running.is_space_check_scheduled {
+            running.is_space_check_scheduled = true;
+            let process_id = running.process_id;
+            let event = Event::CheckFreeSpace { machine: name.into(), process_id };
+            self.agenda.after(FULL_DISK_RETRY_MS, event);
+        }
+    }
+
+    /// Announces a client's request to the driver of a machine, as the hosts in wasm do.
+    pub(crate) fn reserve_for(&mut self, name: &str, request_bytes: usize) {
+        let Some(machine) = self.machines.get_mut(name) else { return };
+        let Some(running) = machine.running.as_mut().filter(|_| !machine.ending) else { return };
+        match running.driver.reserve_for(machine.clock.local(self.agenda.now), request_bytes) {
+            Ok(true) => self.retry_if_full(name),
+            Ok(false) => {}
+            Err(_) => self.disk_failed(name),
+        }
     }
 
     pub(crate) fn check_free_space(&mut self, name: &str, process_id: u64) {
@@ -468,12 +485,10 @@ impl Cluster {
         }
     }
 
-    /// Reports the free space of the log to a node, if it has changed.
-    fn report_space(&mut self, name: &str) {
-        let running = self.machines.get_mut(name).and_then(|machine| machine.running.as_mut());
-        if let Some(free_space) = running.and_then(|running| running.journal.free_space()) {
-            let (bytes, low) = (free_space.bytes, free_space.low);
-            self.input(name, Input::FreeSpace { bytes, low });
+    /// Gives a node the results of its last sync or job, with a turn after each.
+    fn deliver_results(&mut self, name: &str) {
+        while let Some(result) = self.running_mut(name).and_then(|it| it.driver.next_result()) {
+            self.input(name, result);
         }
     }
 
@@ -485,9 +500,9 @@ impl Cluster {
         }
         let wait = machine.step_ms;
         let Some(running) = machine.process(process_id) else { return };
-        match running.store_worker.step() {
-            Ok(Progress::Done(done)) => drop(self.input(name, Input::Done(done))),
-            Ok(Progress::More | Progress::Waiting) => self.agenda.after(wait, retry),
+        match running.driver.step_job() {
+            Ok(Work::Done) => self.deliver_results(name),
+            Ok(Work::More | Work::Waiting) => self.agenda.after(wait, retry),
             Err(_) => self.disk_failed(name),
         }
     }
@@ -527,11 +542,14 @@ impl Cluster {
         };
         self.touched.insert(name.into());
         // Heartbeats that arrive just when ticks are due take the place of all ticks.
-        if matches!(input, Input::Tick | Input::Done(_)) || running.node.wake_at() <= now {
-            running.node.handle(now, Input::Control(Control::DiskFree(machine.disk.free_bytes())));
+        if matches!(input, Input::Tick | Input::Done(_)) || running.driver.node.wake_at() <= now {
+            running
+                .driver
+                .node
+                .handle(now, Input::Control(Control::DiskFree(machine.disk.free_bytes())));
         }
         let is_frame = matches!(input, Input::Frame { .. });
-        running.node.handle(now, input);
+        running.driver.node.handle(now, input);
         if machine.host.is_server() {
             running.flush_if_due(now);
         }
@@ -544,13 +562,13 @@ impl Cluster {
     pub(crate) fn drain(&mut self, name: &str) {
         if let Some(running) = self.machines.get(name).and_then(|machine| machine.running.as_ref())
         {
-            self.trace.keyring.add_sessions(&running.node);
+            self.trace.keyring.add_sessions(&running.driver.node);
         }
         loop {
             let machine = self.machines.get_mut(name).filter(|machine| !machine.ending);
             let running = machine.and_then(|machine| machine.running.as_mut());
             let Some(running) = running else { return };
-            let Some(output) = running.node.poll() else { return };
+            let Some(output) = running.driver.node.poll() else { return };
             self.trace.output(self.agenda.now, name, &output);
             self.handle_output(name, output);
         }
@@ -568,15 +586,14 @@ impl Cluster {
                     self.agenda.after(self.settings.latency_ms, event);
                 }
             }
-            Output::Job(job) => {
-                running.store_worker.begin(job);
+            Output::Job(_) => {
+                running.driver.dispatch(output);
                 let event = Event::Job { machine: name.into(), process_id: running.process_id };
                 self.agenda.after(machine.step_ms, event);
             }
-            Output::Hash(mut hashing) => {
-                while !hashing.step(u64::MAX) {}
-                let now = machine.clock.local(self.agenda.now);
-                running.node.handle(now, Input::Hashed(hashing));
+            Output::Hash(_) => {
+                running.driver.dispatch(output);
+                while running.driver.step_hashing(machine.clock.local(self.agenda.now)) {}
             }
             Output::Persist(batch) => match &mut running.syncing {
                 Some((_, waiting)) if machine.sync_mode == SyncMode::Serial => waiting.push(batch),
@@ -604,7 +621,7 @@ impl Cluster {
         }
     }
 
-    /// Appends batches to the log of a machine, and begins a sync.
+    /// Gives batches to the driver of a machine, and begins a sync.
     fn persist(&mut self, name: &str, batches: Vec<Batch>) {
         let Some(machine) = self.machines.get_mut(name) else { return };
         let Some(running) = machine.running.as_mut().filter(|_| !batches.is_empty()) else {
@@ -613,18 +630,20 @@ impl Cluster {
         let now = machine.clock.local(self.agenda.now);
         for batch in batches {
             if self.settings.host_fault.is_some_and(|fault| fault.persists_early(&batch)) {
-                running.node.handle(now, Input::Persisted { number: batch.number });
+                running.driver.node.handle(now, Input::Persisted { number: batch.number });
             }
             machine.durable.appended(&batch);
-            if running.journal.append(batch).is_err() {
+            if machine.sync_mode == SyncMode::WritingLate {
+                running.driver.dispatch(Output::Persist(batch));
+            } else if running.driver.write(batch).is_err() {
                 return self.disk_failed(name);
             }
         }
-        if let Some(FreeSpace { bytes, low }) = running.journal.free_space() {
-            running.node.handle(now, Input::FreeSpace { bytes, low });
+        if machine.sync_mode != SyncMode::WritingLate {
+            running.driver.report_space(now);
         }
         let ms = machine.sync_ms.unwrap_or(self.settings.sync_ms);
-        if machine.sync_mode != SyncMode::Overlapping {
+        if matches!(machine.sync_mode, SyncMode::Serial | SyncMode::Blocking) {
             running.syncing = Some((self.agenda.now + ms, Vec::new()));
         }
         self.agenda

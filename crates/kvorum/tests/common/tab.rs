@@ -8,13 +8,10 @@ use api::frame::MemberIdentity;
 use api::identity::Incarnation;
 use api::limits::RequestLimits;
 use api::member_keys::KeyPair;
+use driver::Driver;
 use futures_util::{SinkExt, StreamExt};
-use node::{
-    Config, Input, LinkKind, Logins, MembershipConfig, Node, Output, StorageLimits, Timing,
-};
-use storage::{
-    Journal, LogOptions, MemDirectory, Opened, Progress, StoreWorker, StoreWorkerOptions,
-};
+use node::{Config, Input, LinkKind, Logins, MembershipConfig, Output, StorageLimits, Timing};
+use storage::{LogOptions, MemDirectory, Opened, StoreWorkerOptions};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::wait::eventually;
@@ -107,11 +104,11 @@ fn spawn(config: Config, socket: Socket) -> Running {
     let (is_guest, seen) = (config.membership.joins, Arc::<Mutex<Seen>>::default());
     let log = LogOptions::new(1, 0);
     let opened = Opened::open(MemDirectory::new(), log, STORE_WORKER, node::generation);
-    let Opened { journal, store_worker, recovered, base } = opened.expect("open the directory");
-    let node = Node::new(config, 0, &recovered, base).expect("the directory is empty");
-    let key = node.credentials().1.unwrap_or_else(|| KeyPair::new([0; 32]));
+    let opened = opened.expect("open the directory");
+    let driver = Driver::start(config, 0, opened).expect("the directory is empty");
+    let key = driver.node.credentials().1.unwrap_or_else(|| KeyPair::new([0; 32]));
     let (started, watched) = (Instant::now(), is_guest.then(|| seen.clone()));
-    tokio::spawn(Tab { node, journal, store_worker, started, watched }.run(socket));
+    tokio::spawn(Tab { driver, started, watched }.run(socket));
     Running { key, seen }
 }
 
@@ -146,11 +143,9 @@ fn config() -> Config {
     }
 }
 
-/// Drives a node, which does no I/O itself, and gives it a clock, a socket and storage.
+/// Gives a node, which does no I/O itself, a clock and a socket.
 struct Tab {
-    node: Node,
-    journal: Journal<MemDirectory>,
-    store_worker: StoreWorker<MemDirectory>,
+    driver: Driver<MemDirectory>,
     started: Instant,
     watched: Option<Arc<Mutex<Seen>>>,
 }
@@ -162,26 +157,29 @@ impl Tab {
 
     fn record(&self, update: impl FnOnce(&mut Seen)) {
         if let Some(mut seen) = self.watched.as_ref().and_then(|seen| seen.lock().ok()) {
-            seen.identity = self.node.credentials().0;
-            seen.revision = self.node.raft_view().map_or(0, |view| view.revision);
+            seen.identity = self.driver.node.credentials().0;
+            seen.revision = self.driver.node.raft_view().map_or(0, |view| view.revision);
             update(&mut seen);
         }
     }
 
     /// Exchanges frames with the relay until the socket closes.
     async fn run(mut self, mut socket: Socket) -> Option<()> {
-        self.node.handle(self.now(), Input::LinkUp { link: RELAY_LINK, kind: LinkKind::Relay });
+        self.driver
+            .node
+            .handle(self.now(), Input::LinkUp { link: RELAY_LINK, kind: LinkKind::Relay });
         loop {
             for frame in self.drain() {
                 self.record(|seen| seen.sent.push(frame.clone()));
                 socket.send(Message::binary(frame)).await.ok()?;
             }
-            let wait = Duration::from_millis(self.node.wake_at().saturating_sub(self.now()));
+            let wait = Duration::from_millis(self.driver.node.wake_at().saturating_sub(self.now()));
             tokio::select! {
-                () = tokio::time::sleep(wait) => self.node.handle(self.now(), Input::Tick),
+                () = tokio::time::sleep(wait) => self.driver.node.handle(self.now(), Input::Tick),
                 message = socket.next() => if let Message::Binary(bytes) = message?.ok()? {
                     self.record(|seen| seen.received.push(bytes.to_vec()));
-                    self.node.handle(self.now(), Input::Frame { link: RELAY_LINK, bytes: &bytes });
+                    let frame = Input::Frame { link: RELAY_LINK, bytes: &bytes };
+                    self.driver.node.handle(self.now(), frame);
                 },
             }
         }
@@ -190,50 +188,14 @@ impl Tab {
     /// Handles the outputs of the node. Returns the frames to send.
     fn drain(&mut self) -> Vec<Vec<u8>> {
         let mut frames = Vec::new();
-        loop {
-            let (mut has_unsynced, mut has_job) = (false, false);
-            while let Some(output) = self.node.poll() {
-                match output {
-                    Output::Send { frame, .. } => frames.push(frame),
-                    Output::Persist(batch) => {
-                        self.journal.append(batch).expect("append to the log");
-                        has_unsynced = true;
-                    }
-                    Output::Job(job) => {
-                        self.store_worker.begin(job);
-                        has_job = true;
-                    }
-                    Output::Hash(mut hashing) => {
-                        while !hashing.step(u64::MAX) {}
-                        self.node.handle(self.now(), Input::Hashed(hashing));
-                    }
-                    Output::Halt(reason) if reason.is_removal() => {}
-                    Output::Halt(reason) => panic!("the member halted: {reason}"),
-                    Output::Reply { .. }
-                    | Output::Report(_)
-                    | Output::Close { .. }
-                    | Output::Sidecar(_)
-                    | Output::Formed(_)
-                    | Output::Peers { .. }
-                    | Output::Notice(_)
-                    | Output::Expired(_)
-                    | Output::Left
-                    | Output::Flushed { .. } => {}
-                }
-            }
-            if !has_unsynced && !has_job {
-                return frames;
-            }
-            if has_unsynced {
-                let number = self.journal.sync().expect("sync");
-                self.node.handle(self.now(), Input::Persisted { number });
-            }
-            while has_job {
-                if let Progress::Done(done) = self.store_worker.step().expect("step the job") {
-                    self.node.handle(self.now(), Input::Done(done));
-                    has_job = false;
-                }
+        while let Some(output) = self.driver.poll_blocking(self.now()).expect("the disk works") {
+            match output {
+                Output::Send { frame, .. } => frames.push(frame),
+                Output::Halt(reason) if reason.is_removal() => {}
+                Output::Halt(reason) => panic!("the member halted: {reason}"),
+                _ => {}
             }
         }
+        frames
     }
 }

@@ -12,9 +12,10 @@ use sim::random::Random;
 
 /// Defines a module for one build. Each build has its own types, so they exchange only bytes.
 macro_rules! build {
-    ($name:ident: $api:ident, $node:ident, $storage:ident) => {
+    ($name:ident: $api:ident, $driver:ident, $node:ident, $storage:ident) => {
         mod $name {
             use ::$api as api;
+            use ::$driver as driver;
             use ::$node as node;
             use ::$storage as storage;
             include!("member.rs");
@@ -22,8 +23,8 @@ macro_rules! build {
     };
 }
 
-build!(this: this_api, this_node, this_storage);
-build!(next: api, node, storage);
+build!(this: this_api, this_driver, this_node, this_storage);
+build!(next: api, driver, node, storage);
 
 type Files = BTreeMap<String, Vec<u8>>;
 

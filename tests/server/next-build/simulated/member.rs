@@ -1,14 +1,13 @@
 // A member with its disk in memory. This file is included once for each build, and uses that
-// build's crates under the names `api`, `node` and `storage`.
+// build's crates under the names `api`, `driver`, `node` and `storage`.
 
 use self::api::Message as _;
 use self::api::frame::Frame;
 use self::api::identity::Incarnation;
 use self::api::session::ClientMessage;
-use self::node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits, Timing};
-use self::storage::{
-    Journal, LogOptions, MemDirectory, Opened, Progress, StoreWorker, StoreWorkerOptions,
-};
+use self::driver::Driver;
+use self::node::{Config, Input, LinkKind, Logins, Output, StorageLimits, Timing};
+use self::storage::{LogOptions, MemDirectory, Opened, StoreWorkerOptions};
 use super::{Effect, Event, Files};
 
 /// Small, so that the log is truncated and the store is flushed often.
@@ -26,9 +25,7 @@ const STORE: StoreWorkerOptions = StoreWorkerOptions {
 };
 
 pub(crate) struct Member {
-    node: Node,
-    journal: Journal<MemDirectory>,
-    store_worker: StoreWorker<MemDirectory>,
+    driver: Driver<MemDirectory>,
     directory: MemDirectory,
     level: u32,
 }
@@ -42,8 +39,7 @@ pub(crate) fn start(
 ) -> Result<Box<dyn super::Member>, String> {
     let directory = MemDirectory::with_files(files);
     let opened = Opened::open(directory.clone(), LOG, STORE, node::generation);
-    let Opened { journal, store_worker, recovered, base } =
-        opened.map_err(|error| error.to_string())?;
+    let opened = opened.map_err(|error| error.to_string())?;
     let config = Config {
         cluster: "default".into(),
         token: String::new(),
@@ -65,8 +61,8 @@ pub(crate) fn start(
         limits: LIMITS,
         hosting: <_>::default(),
     };
-    let node = Node::new(config, now, &recovered, base).map_err(|error| error.to_string())?;
-    Ok(Box::new(Member { node, journal, store_worker, directory, level: 0 }))
+    let driver = Driver::start(config, now, opened).map_err(|error| error.to_string())?;
+    Ok(Box::new(Member { driver, directory, level: 0 }))
 }
 
 impl super::Member for Member {
@@ -81,30 +77,15 @@ impl super::Member for Member {
                 Input::Client { session: 1, message }
             }
         };
-        self.node.handle(now, input);
+        self.driver.node.handle(now, input);
     }
 
     fn poll(&mut self, now: u64) -> Option<Effect> {
-        while let Some(output) = self.node.poll() {
+        while let Some(output) = self.driver.poll_blocking(now).expect("the disk works") {
             match output {
                 Output::Send { link, frame } => {
                     Frame::decode(&frame).expect("decode the sent frame");
                     return Some(Effect::Frame(link, frame));
-                }
-                Output::Persist(batch) => {
-                    self.journal.append(batch).expect("append the batch");
-                    let number = self.journal.sync().expect("sync the log");
-                    self.node.handle(now, Input::Persisted { number });
-                }
-                Output::Job(job) => {
-                    self.store_worker.begin(job);
-                    let done = loop {
-                        if let Progress::Done(done) = self.store_worker.step().expect("run the job")
-                        {
-                            break done;
-                        }
-                    };
-                    self.node.handle(now, Input::Done(done));
                 }
                 Output::Reply { message, .. } => {
                     return Some(Effect::Answer(message.encode_to_vec()));

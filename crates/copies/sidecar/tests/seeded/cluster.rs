@@ -9,11 +9,12 @@ use api::identity::Incarnation;
 use api::session::{Call, Request, Response, ServerMessage};
 use api::sidecar::{FromSidecar, SidecarTasks};
 use api::{Error, Result};
-use node::{Config, Input, LinkKind, Logins, Node, Output, StorageLimits};
+use driver::Driver;
+use node::{Config, Input, LinkKind, Logins, Output, StorageLimits};
 use sidecar::Sidecar;
 use sidecar::archive::Settings;
 use sidecar::follow::Source;
-use storage::{Crash, LogOptions, MemDirectory, Opened, Progress, StoreWorkerOptions};
+use storage::{Crash, LogOptions, MemDirectory, Opened, StoreWorkerOptions};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
@@ -81,16 +82,16 @@ pub(crate) fn start(
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).unwrap();
         let config = config(own, all.len(), rng);
-        let mut node = Node::new(config, 0, &opened.recovered, opened.base.clone()).unwrap();
+        let mut driver = Driver::start(config, 0, opened).unwrap();
         let (host, is_frozen) =
             (SidecarHost(all[own].clone(), Arc::default()), watch::Sender::new(false));
         let (follow, archive) = tasks(own, is_frozen.clone());
         // The node must know of the archive before its first turn, in which it could purge.
         let tasks = SidecarTasks { follows: follow.is_some(), archives: archive.is_some() };
-        node.handle(0, Input::Sidecar(tasks.into()));
+        driver.node.handle(0, Input::Sidecar(tasks.into()));
         let sidecar = Sidecar::start(host.clone(), follow, archive);
         let links = (own as u32, all.clone());
-        let task = tokio::spawn(serve(node, opened, sidecar, inbox, links, is_frozen.subscribe()));
+        let task = tokio::spawn(serve(driver, sidecar, inbox, links, is_frozen.subscribe()));
         Member { is_frozen, directory, host, task }
     };
     directories.into_iter().zip(inboxes).enumerate().map(start_one).collect()
@@ -149,14 +150,12 @@ fn config(own: usize, count: usize, rng: &mut Rng) -> Config {
 
 /// Passes inputs to the node, and carries out its outputs at once.
 async fn serve(
-    mut node: Node,
-    opened: Opened<MemDirectory>,
+    mut driver: Driver<MemDirectory>,
     sidecar: Sidecar,
     mut inbox: mpsc::UnboundedReceiver<Event>,
     (own, peers): (u32, Vec<Events>),
     mut is_frozen: watch::Receiver<bool>,
 ) {
-    let Opened { mut journal, mut store_worker, .. } = opened;
     let (started, mut id) = (Instant::now(), 0);
     let mut callers: BTreeMap<u64, oneshot::Sender<_>> = BTreeMap::new();
     let mut event = Event::Input(Input::Tick);
@@ -164,34 +163,23 @@ async fn serve(
         is_frozen.wait_for(|is_frozen| !is_frozen).await.unwrap();
         let now = started.elapsed().as_millis() as u64;
         match event {
-            Event::Input(input) => node.handle(now, input),
-            Event::Frame(link, bytes) => node.handle(now, Input::Frame { link, bytes: &bytes }),
+            Event::Input(input) => driver.node.handle(now, input),
+            Event::Frame(link, bytes) => {
+                driver.node.handle(now, Input::Frame { link, bytes: &bytes });
+            }
             Event::Client(request, reply) => {
                 id += 1;
                 callers.insert(id, reply);
-                node.handle(
+                driver.node.handle(
                     now,
                     Input::Client { session: 1, message: Call::new(id, request).into() },
                 );
             }
         }
-        while let Some(output) = node.poll() {
+        while let Some(output) = driver.poll_blocking(now).expect("the disk works") {
             match output {
                 Output::Send { link, frame } => {
                     drop(peers[link as usize].send(Event::Frame(own, frame)));
-                }
-                Output::Persist(batch) => {
-                    journal.push(batch);
-                    node.handle(now, Input::Persisted { number: journal.sync().unwrap() });
-                }
-                Output::Job(job) => {
-                    store_worker.begin(job);
-                    let done = loop {
-                        if let Progress::Done(done) = store_worker.step().unwrap() {
-                            break done;
-                        }
-                    };
-                    node.handle(now, Input::Done(done));
                 }
                 Output::Sidecar(message) => sidecar.handle(message),
                 Output::Reply { message: ServerMessage::Response(answer), .. } => {
@@ -204,7 +192,7 @@ async fn serve(
                 _ => {}
             }
         }
-        let wake_at = started + Duration::from_millis(node.wake_at().max(now + 1));
+        let wake_at = started + Duration::from_millis(driver.node.wake_at().max(now + 1));
         event = tokio::select! {
             biased;
             Some(event) = inbox.recv() => event,

@@ -9,10 +9,11 @@ use api::maintenance::{StatusRequest, StatusResponse};
 use api::session::{Call, Request, Response, ServerMessage};
 use api::sidecar::{FromSidecar, SidecarTasks};
 use api::{Error, Result};
-use node::{Config, Input, Logins, Node, Output, StorageLimits};
+use driver::Driver;
+use node::{Config, Input, Logins, Output, StorageLimits};
 use sidecar::follow::Source;
 use sidecar::{Sidecar, archive};
-use storage::{Crash, LogOptions, MemDirectory, Opened, Progress, StoreWorkerOptions};
+use storage::{Crash, LogOptions, MemDirectory, Opened, StoreWorkerOptions};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
@@ -138,8 +139,8 @@ impl Member {
             sweeps: false,
         };
         let opened = Opened::open(directory.clone(), log, store, node::generation).expect("open");
-        let mut node = Node::new(config, 0, &opened.recovered, opened.base.clone()).expect("start");
-        node.handle(0, Input::Sidecar(tasks.into()));
+        let mut driver = Driver::start(config, 0, opened).expect("start");
+        driver.node.handle(0, Input::Sidecar(tasks.into()));
         let ((events, inbox), reported) = (mpsc::unbounded_channel(), Arc::default());
         let host = SidecarHost { events: events.clone(), reported: Arc::clone(&reported) };
         let sidecar = Arc::new(Sidecar::start(host, follow, archive));
@@ -148,7 +149,7 @@ impl Member {
             sidecar: sidecar.clone(),
             events,
             reported,
-            task: tokio::spawn(serve(node, opened, sidecar, inbox)),
+            task: tokio::spawn(serve(driver, sidecar, inbox)),
         }
     }
 
@@ -218,32 +219,17 @@ fn config(rng: &mut Rng) -> Config {
 
 /// Passes inputs to the node, and carries out its outputs at once.
 async fn serve(
-    mut node: Node,
-    opened: Opened<MemDirectory>,
+    mut driver: Driver<MemDirectory>,
     sidecar: Arc<Sidecar>,
     mut inbox: mpsc::UnboundedReceiver<Event>,
 ) {
-    let Opened { mut journal, mut store_worker, .. } = opened;
     let (started, mut id, mut callers) = (Instant::now(), 0, BTreeMap::new());
     let mut input = Input::Tick;
     loop {
         let now = started.elapsed().as_millis() as u64;
-        node.handle(now, input);
-        while let Some(output) = node.poll() {
+        driver.node.handle(now, input);
+        while let Some(output) = driver.poll_blocking(now).expect("the disk works") {
             match output {
-                Output::Persist(batch) => {
-                    journal.push(batch);
-                    node.handle(now, Input::Persisted { number: journal.sync().expect("sync") });
-                }
-                Output::Job(job) => {
-                    store_worker.begin(job);
-                    let done = loop {
-                        if let Progress::Done(done) = store_worker.step().expect("a step") {
-                            break done;
-                        }
-                    };
-                    node.handle(now, Input::Done(done));
-                }
                 Output::Sidecar(message) => sidecar.handle(message),
                 Output::Reply { message: ServerMessage::Response(answer), .. } => {
                     let reply: Option<oneshot::Sender<_>> = callers.remove(&answer.id);
@@ -255,7 +241,7 @@ async fn serve(
                 _ => {}
             }
         }
-        let wake_at = started + Duration::from_millis(node.wake_at().max(now + 1));
+        let wake_at = started + Duration::from_millis(driver.node.wake_at().max(now + 1));
         input = tokio::select! {
             biased;
             Some(event) = inbox.recv() => match event {

@@ -12,11 +12,12 @@ use std::collections::BTreeMap;
 
 use api::kv::{PutRequest, RangeRequest};
 use api::session::{Answer, Call, ClientMessage, Request, Response, ServerMessage};
-use api::{Bytes, Error};
+use api::{Bytes, Error, Message as _};
 use storage::Crash;
 
 use self::plan::{Deleter, Host, MB, Plan, SHORT_KEYS, Story};
 use crate::cluster::{Cluster, Links, Settings};
+use crate::machine::SyncMode;
 use crate::random::Random;
 use crate::trace::Kind;
 use crate::vopr::{Failure, Outcome, Stats, catch_crash};
@@ -47,6 +48,9 @@ pub fn simulate(seed: u64, show: &[Kind]) -> Outcome {
     for name in &names {
         cluster.add(name, name, "default", "token", &names);
         cluster.with_machine(name, |it| (it.disk.files, it.step_ms) = (plan.files(), plan.step_ms));
+        if plan.reserves_by_requests {
+            cluster.with_machine(name, |it| it.sync_mode = SyncMode::WritingLate);
+        }
     }
     cluster.with_machine(&names[names.len() - 1], |machine| {
         if plan.host == Host::Server || plan.host == Host::Browser && plan.story != Story::Rewrite {
@@ -84,13 +88,17 @@ impl Run {
         let machine = self.cluster.machines.get_mut(NAME);
         let running = machine.and_then(|it| it.running.as_mut()).ok_or("the member has ended")?;
         match self.plan.host {
-            Host::Server => running.store_worker.grow_in_steps(storage::STEP_BYTES),
+            Host::Server => running.driver.store_worker.grow_in_steps(storage::STEP_BYTES),
             Host::Cloudflare => {}
             Host::Browser => {
                 if !self.plan.has_old_files {
-                    running.store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
+                    running.driver.store_worker.grow_in_steps(storage::SHORT_STEP_BYTES);
+                }
+                if self.plan.reserves_by_requests {
+                    return Ok(());
                 }
                 running
+                    .driver
                     .journal
                     .resize_reserve(self.plan.values.1.cast_signed())
                     .map_err(|it| it.to_string())?;
@@ -235,7 +243,9 @@ impl Run {
 
     fn send(&mut self, request: Request) -> u64 {
         self.last_id += 1;
-        self.cluster.send_message(NAME, &ClientMessage::Request(Call::new(self.last_id, request)));
+        let message = ClientMessage::Request(Call::new(self.last_id, request));
+        self.cluster.reserve_for(NAME, message.encoded_len());
+        self.cluster.send_message(NAME, &message);
         self.last_id
     }
 

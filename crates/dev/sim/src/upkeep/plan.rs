@@ -71,6 +71,10 @@ pub(super) struct Plan {
     pub(super) crashes: bool,
     /// Whether a browser's file doubles, as those of release 0.3.0 do.
     pub(super) has_old_files: bool,
+    /// Whether a browser's log follows the requests with its reserve, and is written only by its
+    /// syncs. Otherwise the reserve always fits the largest value, which leaves the store the
+    /// least.
+    pub(super) reserves_by_requests: bool,
     /// Whether a store on Cloudflare has the option `compactWhenFull`.
     compacts_when_full: bool,
 }
@@ -100,6 +104,7 @@ impl Plan {
             step_ms: pick(&[1, 5, 30]),
             crashes: random.in_1000(400),
             has_old_files: random.in_1000(300),
+            reserves_by_requests: matches!(seed % 24, 2 | 3 | 14 | 19 | 22),
             compacts_when_full: random.in_1000(500),
         };
         match seed % 24 {
@@ -188,6 +193,7 @@ impl Plan {
             store: profile.store(CACHE_BYTES),
             is_measured: false,
             secures_reserve: profile.has_small_files,
+            reserves_by_requests: self.reserves_by_requests,
         };
         match self.host {
             Host::Browser => wasm(Wasm::OPEN_STORE),
@@ -197,6 +203,7 @@ impl Plan {
                 store: Server::store(CACHE_BYTES, &limits),
                 is_measured: true,
                 secures_reserve: true,
+                reserves_by_requests: false,
             },
         }
     }

@@ -22,7 +22,9 @@ impl Run {
         for name in ["2", FULL] {
             self.cluster.start(name)?;
             let running = self.cluster.machines.get_mut(name).and_then(|it| it.running.as_mut());
-            running.into_iter().for_each(|it| it.store_worker.grow_in_steps(storage::STEP_BYTES));
+            if let Some(running) = running {
+                running.driver.store_worker.grow_in_steps(storage::STEP_BYTES);
+            }
         }
         self.pass(2000);
         let applied = |run: &Self, name| run.cluster.node(name).map_or(0, |it| it.counts().applied);

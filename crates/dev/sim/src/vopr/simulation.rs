@@ -255,7 +255,7 @@ impl Simulation {
         self.wait_for(INITIAL_CHECK_TIMEOUT_MS, "end of the initial checks", |cluster| {
             let mut nodes =
                 cluster.machines.values().filter_map(|machine| machine.running.as_ref());
-            nodes.all(|it| it.node.initial_check() != InitialCheck::Pending)
+            nodes.all(|it| it.driver.node.initial_check() != InitialCheck::Pending)
         })?;
         if self.plan.disarm_race {
             self.write_while_alarm_is_disarmed()?;

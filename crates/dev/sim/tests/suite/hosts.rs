@@ -37,7 +37,7 @@ fn only_handle_and_poll_change_a_node() {
 #[test]
 fn the_simulator_uses_each_input_and_each_setting_of_a_host() {
     let node = sources("../../member/node/src/host");
-    let simulator = sources("src");
+    let simulator = sources("src") + &sources("../../member/driver/src");
     for (kind, head) in [("Input", "pub enum Input<'a> {"), ("Control", "pub enum Control {")] {
         for variant in parts(&node, head) {
             let name = format!("{kind}::{variant}");
