@@ -37,7 +37,7 @@ class ModelMember {
   turn() {}
   resumed() {}
   setDate() {}
-  setOffline = (reason) => (this.#offline = reason);
+  setOffline = (_now, reason) => (this.#offline = reason);
   linkUp = () => this.#calls.send(0, Uint8Array.of(HELLO, this.#page.member));
 
   linkDown() {
@@ -148,7 +148,7 @@ export class Page {
   }
 
   haltAsRemoved() {
-    this.#halt('the member has been permanently removed from the cluster');
+    this.#halt('the member has been permanently removed from the cluster', 'MemberRemoved');
   }
 
   close() {
@@ -204,10 +204,10 @@ export class Page {
     });
     const contact = new Contact(host, options, tell);
     setTimeout(() => host.run());
-    this.#halt = (reason) => {
+    this.#halt = (reason, kind) => {
       contact.stop();
       host.shut();
-      tell({ type: 'failed', reason });
+      tell({ type: 'failed', reason, kind });
     };
     const thread = {
       end() {},
