@@ -14,6 +14,7 @@ mod mutants;
 mod operator;
 mod put_order;
 mod removal;
+mod reserve;
 mod scripts;
 mod sleep;
 mod slow_lines;
