@@ -216,10 +216,12 @@ impl Host for Terminal {
         self.io.print(&String::from_utf8_lossy(bytes));
     }
 
+    fn print_summary(&self, bytes: &[u8]) {
+        self.print(bytes);
+    }
+
     fn print_error(&self, bytes: &[u8]) {
-        // The summary of a restore goes to the standard error, and must not look like an error.
         match String::from_utf8_lossy(bytes) {
-            text if text.starts_with("restored ") => self.io.print(&text),
             text if text.contains(api::Error::Unhealthy.text()) => {
                 self.io.complain(&format!("{}\n{UNHEALTHY_HINT}\n", text.trim_end()));
             }

@@ -26,7 +26,7 @@ pub(crate) async fn enable<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> 
     expect_no_args(&shell, "auth enable command does not accept any arguments")?;
     let client = shell.connect().await?;
     while let Err(error) = client.call::<methods::AuthEnable>(AuthEnableRequest {}).await {
-        if error.text() != "etcdserver: root user does not have root role" {
+        if error != api::Error::RootRoleNotExist {
             return Err(error.into());
         }
         let [name, user, role] = [ROOT; 3].map(str::to_owned);

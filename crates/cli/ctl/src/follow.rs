@@ -3,8 +3,9 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use api::follow::{FinishRequest, FinishResponse, ONLY_PREFIX, USERS_OUTDATED, VerifyRequest};
+use api::follow::{FinishRequest, FinishResponse, VerifyRequest};
 use api::maintenance::StatusRequest;
+use api::status_lines::{ReplicaNote, ReplicaStatus};
 use api::{Code, Error};
 
 use crate::host::Host;
@@ -82,10 +83,8 @@ async fn call<H: Host, M: Method>(
 /// Says so if the backup that was just saved is from a replica that lacks keys or current users.
 pub(crate) async fn warn_of_partial_backup<H: Host>(client: &Client<'_, H>) {
     let Ok(status) = client.call::<methods::Status>(StatusRequest {}).await else { return };
-    let notes = status.errors.iter().flat_map(|line| line.split("; "));
-    for note in
-        notes.filter(|note| note.starts_with(USERS_OUTDATED) || note.starts_with(ONLY_PREFIX))
-    {
+    let Some(ReplicaStatus::Following { notes, .. }) = status.replica() else { return };
+    for note in notes.iter().filter(|note| !matches!(note, ReplicaNote::Other(_))) {
         let warning = format!("Warning: this backup is from a replica, and {note}\n");
         client.host.print_error(warning.as_bytes());
     }

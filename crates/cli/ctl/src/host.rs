@@ -66,6 +66,11 @@ pub trait Host {
     /// Prints to standard error.
     fn print_error(&self, bytes: &[u8]);
 
+    /// Prints to standard error what a command has achieved. It must not look like an error.
+    fn print_summary(&self, bytes: &[u8]) {
+        self.print_error(bytes);
+    }
+
     /// The kind of output that standard error is, for the progress of long commands.
     fn error_output(&self) -> Output {
         Output::Pipe

@@ -294,7 +294,7 @@ impl<H: Host> Client<'_, H> {
         let anonymous = self.cluster().with_token(None).map_err(Error::Invalid)?;
         let token = match anonymous.call::<methods::Authenticate>(login).await {
             Ok(answer) => Some(answer.token),
-            Err(error) if error.text() == "etcdserver: authentication is not enabled" => None,
+            Err(Error::AuthNotEnabled) => None,
             Err(error) => return Err(error),
         };
         let cluster = anonymous.with_token(token.as_deref()).map_err(Error::Invalid)?;

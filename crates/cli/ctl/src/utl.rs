@@ -175,7 +175,9 @@ pub(crate) fn restore<H: Host>(shell: &Shell<'_, H>) -> Result<(), Failure> {
     let is_plain = dir.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
     let dir = if is_plain { dir.clone() } else { format!("'{}'", dir.replace('\'', r"'\''")) };
     let summary = format!("restored {keys} keys of {path} at revision {revision}");
-    host.print_error(format!("{summary}: {}\n", host.step_after_restore(&dir, &member)).as_bytes());
+    host.print_summary(
+        format!("{summary}: {}\n", host.step_after_restore(&dir, &member)).as_bytes(),
+    );
     Ok(())
 }
 

@@ -18,8 +18,6 @@ use crate::table::ROOT;
 use crate::txn::split;
 use crate::watches::Watches;
 
-const BAD_ARG_COUNT: &str = "bad number of arguments";
-
 pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     let [key, end] = ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"].map(|name| {
         let variable = shell.host.variables().into_iter().find(|(other, _)| other == name);
@@ -35,7 +33,8 @@ pub(crate) async fn watch<H: Host>(shell: Shell<'_, H>) -> Result<(), Failure> {
     if shell.input.is_on("interactive") {
         return interactive(shell.connect().await?, &env_args).await;
     }
-    let watch_spec = watch_spec(&shell.input, &env_args).map_err(Failure::args)?;
+    let watch_spec =
+        watch_spec(&shell.input, &env_args).map_err(|why| Failure::args(why.to_string()))?;
     let client = shell.connect().await?;
     let mut watches = Watches::new(&client).requiring_leader();
     watches.start(watch_spec.create);
@@ -86,7 +85,9 @@ async fn interactive<H: Host>(client: Client<'_, H>, env_args: &[Bytes]) -> Resu
                     Ok(WatchSpec { create, command }) => {
                         commands.insert(watches.start(create), command);
                     }
-                    Err(why) if why.starts_with(BAD_ARG_COUNT) => return Err(Failure::args(why)),
+                    Err(why @ InvalidWatch::ArgCount(_)) => {
+                        return Err(Failure::args(why.to_string()));
+                    }
                     Err(why) => warn(format!("Invalid command {read} ({why})")),
                 }
             }
@@ -101,21 +102,39 @@ struct WatchSpec {
     command: Vec<Bytes>,
 }
 
+/// Why the arguments of a `watch` command are invalid.
+enum InvalidWatch {
+    /// There are too few or too many, with the details. This ends etcdctl's interactive mode.
+    ArgCount(&'static str),
+    RangeWithPrefix,
+}
+
+impl std::fmt::Display for InvalidWatch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::ArgCount(details) => write!(f, "bad number of arguments{details}"),
+            Self::RangeWithPrefix => {
+                f.write_str("`range_end` and `--prefix` are mutually exclusive")
+            }
+        }
+    }
+}
+
 /// Parses a `watch` command. `env_args` are the key and the range end from the environment.
-fn watch_spec(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, String> {
+fn watch_spec(input: &Input, env_args: &[Bytes]) -> Result<WatchSpec, InvalidWatch> {
     let (args, command) = input.args.split_at(input.before_dashes.unwrap_or(input.args.len()));
     if input.before_dashes.is_some() && command.is_empty() {
-        return Err(format!("{BAD_ARG_COUNT} (found separator --, but no commands)"));
+        return Err(InvalidWatch::ArgCount(" (found separator --, but no commands)"));
     }
     let args = match (env_args, args) {
         ([], args) => args,
         (env_args, []) => env_args,
-        _ => return Err(format!("{BAD_ARG_COUNT} (found conflicting environment key)")),
+        _ => return Err(InvalidWatch::ArgCount(" (found conflicting environment key)")),
     };
     let prefix = input.is_on("prefix");
     let (key, range_end) = match args {
-        [] => return Err(BAD_ARG_COUNT.into()),
-        [_, _] if prefix => return Err("`range_end` and `--prefix` are mutually exclusive".into()),
+        [] => return Err(InvalidWatch::ArgCount("")),
+        [_, _] if prefix => return Err(InvalidWatch::RangeWithPrefix),
         [key, end] => (key.clone(), end.clone()),
         [key, ..] if prefix && key.is_empty() => (ZERO, ZERO),
         [key, ..] if prefix => (key.clone(), prefix_end(key)),

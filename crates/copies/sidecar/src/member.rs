@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::UNIX_EPOCH;
 
-use api::ask::{AskMemberRequest, AskMemberResponse};
+use api::ask::{AskMemberRequest, AskMemberResponse, SidecarStatus};
 use api::cluster::MemberListRequest;
 use api::maintenance::{StatusRequest, StatusResponse};
 use api::session::{Answer, Call, Credentials, Request, Response};
 use api::sidecar::{MemberState, SessionAnswer, StatusLines};
+use api::status_lines::ReplicaStatus;
 use api::{Code, Error, Result};
 use tokio::sync::{oneshot, watch};
 
@@ -55,11 +57,15 @@ impl Member {
         self.call::<Response>(MemberListRequest { linearizable: true }).await.map(drop)
     }
 
-    /// The id and the status of the leader.
-    pub(crate) async fn leader_status(&self) -> Result<(u64, StatusResponse)> {
+    /// The id of the leader, and what its sidecar does.
+    pub(crate) async fn leader_status(&self) -> Result<(u64, SidecarStatus)> {
         let leader = self.call::<StatusResponse>(StatusRequest {}).await?.leader;
         let ask = AskMemberRequest::new(leader, &StatusRequest {}.into());
-        Ok((leader, typed(self.call::<AskMemberResponse>(ask).await?.inner())?))
+        let answer = self.call::<AskMemberResponse>(ask).await?;
+        match answer.sidecar {
+            Some(status) => Ok((leader, status)),
+            None => Ok((leader, status_in_lines(&typed(answer.inner())?))),
+        }
     }
 
     /// Completes a pending call with the member's answer.
@@ -119,6 +125,18 @@ impl Member {
     }
 }
 
+/// What the sidecar of a member of 0.6.0 does, which sends only the lines of its status.
+fn status_in_lines(status: &StatusResponse) -> SidecarStatus {
+    let until_ms = || {
+        let time = humantime::parse_rfc3339(&status.archive()?.until?).ok()?;
+        u64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
+    };
+    SidecarStatus {
+        feeds: matches!(status.replica(), Some(ReplicaStatus::Following { .. })),
+        archived_until_ms: until_ms().unwrap_or(0),
+    }
+}
+
 /// Converts a response to the type that the caller expects.
 pub(crate) fn typed<A: TryFrom<Response>>(response: Response) -> Result<A> {
     let text = "kvorum: the response type does not match the request";
@@ -128,4 +146,23 @@ pub(crate) fn typed<A: TryFrom<Response>>(response: Response) -> Result<A> {
 /// Locks a mutex, ignoring poisoning: this crate's values stay valid after a panic.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_of_0_6_0_is_known_by_its_lines() {
+        let without = ReplicaStatus::WithoutFollow { cluster: 1, leads: true }.to_string();
+        for (line, feeds, archived_until_ms) in [
+            ("follows http://a:2379: is 0 revisions behind; not compared", true, 0),
+            (without.as_str(), false, 0),
+            ("archived until 1970-01-01T00:00:07Z; denied", false, 7000),
+            ("archived nothing yet", false, 0),
+        ] {
+            let status = StatusResponse { errors: vec![line.into()], ..<_>::default() };
+            assert_eq!(status_in_lines(&status), SidecarStatus { feeds, archived_until_ms });
+        }
+    }
 }

@@ -2,7 +2,7 @@
 //! `/version`.
 
 use api::kv::RangeRequest;
-use api::maintenance::{StatusRequest, StatusResponse};
+use api::maintenance::{AlarmType, StatusRequest, StatusResponse};
 use api::session::{Credentials, Request, Response};
 use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error};
 
@@ -43,8 +43,9 @@ pub async fn health(member: &impl Probed, query: &str) -> Result<(), String> {
     let failed = |error| format!("RANGE ERROR:{error}");
     // Take the alarms from the status. Listing them would need a raft proposal, as in etcd.
     let status = status(member).await.map_err(failed)?;
-    for name in ["NOSPACE", "CORRUPT"] {
-        if !has_pair(query, "exclude", name) && has_alarm(&status, name) {
+    for alarm in [AlarmType::NoSpace, AlarmType::Corrupt] {
+        let name = alarm.name();
+        if !has_pair(query, "exclude", name) && status.has_alarm(alarm) {
             return Err(format!("ALARM {name}"));
         }
     }
@@ -87,12 +88,6 @@ async fn probe(member: &impl Probed, request: impl Fn() -> Request) -> api::Resu
         Err(Error::InvalidAuthToken) => member.call(request()).await,
         result => result,
     }
-}
-
-/// Whether a member's status contains this alarm.
-#[must_use]
-pub fn has_alarm(status: &StatusResponse, name: &str) -> bool {
-    status.errors.iter().any(|error| error.contains(&format!("alarm:{name} ")))
 }
 
 /// Whether the query of a URL contains this pair.

@@ -47,7 +47,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use api::Error;
-use api::follow::UNFED;
+use api::follow::is_unfed;
 use api::identity::Incarnation;
 use api::kv::RangeRequest;
 use api::report::{MemberReport, Role};
@@ -249,7 +249,7 @@ async fn report_ready(node: NodeHandle, health: HealthReporter, ready: impl FnOn
         match node.task.call(Request::Range(read.clone()), CallOptions::internal()).await {
             Ok(_) => break,
             Err(Error::Stopped) => return,
-            Err(error) if error.text().starts_with(UNFED) => {
+            Err(error) if is_unfed(&error) => {
                 // The start is complete: whoever waits for it would otherwise restart the server.
                 if let Some(ready) = ready.take() {
                     tracing::warn!("{}", error.text().trim_start_matches("kvorum: "));

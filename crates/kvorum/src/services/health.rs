@@ -2,7 +2,7 @@
 //!
 //! None of these writes data, because any web site can make a browser request them.
 
-use api::maintenance::StatusRequest;
+use api::maintenance::{AlarmType, StatusRequest};
 use api::session::{Request, Response};
 use axum::Router;
 use axum::extract::{Path, RawQuery, State};
@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response as HttpResponse};
 use axum::routing::{MethodRouter, get};
 use http::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderMap, StatusCode};
-use recipes::health::{has_alarm, has_pair, read, status};
+use recipes::health::{has_pair, read, status};
 use serde_json::{Value, json};
 use tonic::Extensions;
 use tonic::metadata::MetadataMap;
@@ -129,7 +129,7 @@ impl Check {
             Self::LinearizableRead => read(member, false).await,
             Self::DataCorruption => {
                 let status = status(member).await?;
-                let raised = has_alarm(&status, "CORRUPT");
+                let raised = status.has_alarm(AlarmType::Corrupt);
                 if raised { Err("alarm activated: CORRUPT".into()) } else { Ok(()) }
             }
             Self::NonLearner => {

@@ -42,6 +42,20 @@ pub struct AskMemberResponse {
     /// The members that vote, as far as this member has applied the log.
     #[prost(uint64, repeated, tag = "5")]
     pub voters: Vec<u64>,
+    /// What the member's sidecar does. Members of 0.6.0 say that only in their status lines.
+    #[prost(message, optional, tag = "6")]
+    pub sidecar: Option<SidecarStatus>,
+}
+
+/// What the sidecars of the other members must know about that of the leader.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct SidecarStatus {
+    /// Whether it has begun to follow another cluster, and so feeds the replica while it leads.
+    #[prost(bool, tag = "1")]
+    pub feeds: bool,
+    /// The time before which all is archived, in milliseconds since 1970, or 0.
+    #[prost(uint64, tag = "2")]
+    pub archived_until_ms: u64,
 }
 
 impl AskMemberRequest {

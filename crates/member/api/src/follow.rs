@@ -6,23 +6,23 @@
 use bytes::Bytes;
 use prost::Message;
 
+use crate::Error;
 use crate::history::{GrantedLease, HistoryRow, StoredAuth};
 use crate::kv::ResponseHeader;
 
-/// Begins the line by which the status of a member shows that its cluster is a replica.
-pub const FOLLOWS: &str = "follows ";
+const UNFED: &str = "kvorum: this replica may be out of date, and refuses linearizable reads: ";
 
-/// Says, in that line, that the member itself cannot feed its replica.
-pub const WITHOUT_FOLLOW: &str = "this member runs without --follow";
+/// The refusal of a linearizable read, if the member or its leader cannot feed the replica.
+#[must_use]
+pub fn unfed(why: &str) -> Error {
+    Error::Unavailable([UNFED, why].concat())
+}
 
-/// Begins the refusal of a linearizable read, if the member or its leader cannot feed the replica.
-pub const UNFED: &str = "kvorum: this replica may be out of date, and refuses linearizable reads";
-
-/// Begins the note, in a replica's status, that its users could not be brought up to date.
-pub const USERS_OUTDATED: &str = "its users and roles may be older than the followed cluster's";
-
-/// Begins the note, in a replica's status, that it follows a prefix.
-pub const ONLY_PREFIX: &str = "it has only the keys that begin with";
+/// Whether an error was made by [`unfed`]. In a session it has only a code and a text.
+#[must_use]
+pub fn is_unfed(error: &Error) -> bool {
+    matches!(error, Error::Unavailable(text) if text.starts_with(UNFED))
+}
 
 /// A part of the followed cluster's history, with the changes of its leases, users and roles.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -148,4 +148,16 @@ pub struct VerifyResponse {
     /// The result in words, with the revision and the method, or with the reason.
     #[prost(string, tag = "3")]
     pub text: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_refusal_of_an_unfed_replica_is_recognised_after_a_session() {
+        let sent = unfed("it is fed by nobody");
+        assert!(Error::decode(&*sent.encode_to_vec()).is_ok_and(|error| is_unfed(&error)));
+        assert!(!is_unfed(&Error::Unavailable("kvorum: this member is starting".into())));
+    }
 }

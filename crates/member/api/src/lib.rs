@@ -15,6 +15,7 @@
 //! * [`bootstrap`]: how the initial members agree on the list of members.
 //! * [`frame`]: the envelopes in which all these messages travel between processes.
 //! * [`report`]: the status report of a member.
+//! * [`status_lines`]: alarms, and the states of replicas and archives, in etcd's status.
 //! * [`history`]: paged reads of the history and the archive.
 //! * [`follow`]: the changes that a replica copies from the cluster that it follows.
 //! * [`sidecar`]: the messages between a member and its task for following and archiving.
@@ -55,6 +56,7 @@ pub mod report;
 pub mod session;
 pub mod sidecar;
 pub mod sort;
+pub mod status_lines;
 mod through;
 pub mod watch;
 pub mod wire;

@@ -176,13 +176,16 @@ pub struct Archived {
 /// Lines for `endpoint status`. Empty ones are left out.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct StatusLines {
-    /// The followed cluster and the replication lag. The line begins with `follows`.
+    /// The followed cluster and the replication lag: a `ReplicaStatus`.
     #[prost(string, tag = "1")]
     pub follow: String,
-    /// The age of the archive. The line begins with `archived`.
+    /// The age of the archive: an `ArchiveStatus`.
     #[prost(string, tag = "2")]
     pub archive: String,
     /// Whether `follow` says that nobody feeds the replica, because its leader does not follow.
     #[prost(bool, tag = "3")]
     pub is_unfed: bool,
+    /// The time in `archive`, in milliseconds since 1970, or 0.
+    #[prost(uint64, tag = "4")]
+    pub archived_until_ms: u64,
 }

@@ -23,7 +23,7 @@ use self::operations::{AddServer, Operation};
 use crate::action::{Actions, Outcome};
 use crate::page::{PageHandle, explain, with_timeout};
 use crate::rules::plot::{Sample, path};
-use crate::rules::survey::{Row, SILENT, Survey};
+use crate::rules::survey::{NoAnswer, Row, Survey};
 
 /// The pause between surveys, and how many times as long it is while they are not looked at.
 const INTERVAL_MS: u32 = 1000;
@@ -123,12 +123,15 @@ async fn ask_all(page: PageHandle) -> Result<Survey> {
     let ask = async |member: Member| {
         let answer = with_timeout(ANSWER_MS, page.ask(member.id, StatusRequest {})).await;
         let answer = answer.map_err(|error| match error {
-            _ if member.name.is_empty() => "It was added, and has not started yet.".into(),
-            Error::Timeout => SILENT.into(),
-            error => explain(&error),
+            _ if member.name.is_empty() => {
+                NoAnswer::Failed("It was added, and has not started yet.".into())
+            }
+            Error::Timeout => NoAnswer::Silent,
+            error => NoAnswer::Failed(explain(&error)),
         });
         let answer = answer.and_then(|asked| {
-            Ok((StatusResponse::try_from(asked.inner()).map_err(|_| UNKNOWN)?, asked))
+            let status = StatusResponse::try_from(asked.inner());
+            Ok((status.map_err(|_| NoAnswer::Failed(UNKNOWN.into()))?, asked))
         });
         Row { member, answer }
     };
@@ -147,7 +150,10 @@ fn why_unlisted(error: &Error) -> String {
 }
 
 fn unanswered(known: &Survey) -> Survey {
-    let row = |row: &Row| Row { member: row.member.clone(), answer: Err(String::new()) };
+    let row = |row: &Row| Row {
+        member: row.member.clone(),
+        answer: Err(NoAnswer::Failed(String::new())),
+    };
     Survey { rows: known.rows.iter().map(row).collect() }
 }
 

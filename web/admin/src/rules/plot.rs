@@ -76,12 +76,13 @@ mod tests {
     use api::cluster::Member;
 
     use super::*;
+    use crate::rules::survey::NoAnswer;
 
     fn survey(requests: [Option<u64>; 3]) -> Survey {
         let row = |(id, requests): (u64, Option<u64>)| {
             let asked =
                 |requests| (<_>::default(), AskMemberResponse { requests, ..<_>::default() });
-            let answer = requests.map(asked).ok_or(String::new());
+            let answer = requests.map(asked).ok_or(NoAnswer::Failed(String::new()));
             Row { member: Member { id, ..<_>::default() }, answer }
         };
         Survey { rows: (1..).zip(requests).map(row).collect() }

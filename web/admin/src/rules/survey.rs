@@ -4,17 +4,25 @@
 use api::ask::AskMemberResponse;
 use api::cluster::Member;
 use api::maintenance::{AlarmType, StatusResponse};
-use kvorum_web::page::rules::alarm;
 use kvorum_web::shared::rules::text;
 
 /// The reason for a member that has a link, and does not answer.
-pub(crate) const SILENT: &str = "No answer: it has just stopped, or is paused or overloaded.";
+const SILENT: &str = "No answer: it has just stopped, or is paused or overloaded.";
+
+/// Why there is no answer of a member.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum NoAnswer {
+    /// The member has a link, and has not answered in time.
+    Silent,
+    /// The member could not be asked, for this reason.
+    Failed(String),
+}
 
 /// A member, with its own answer or the reason why there is none.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Row {
     pub(crate) member: Member,
-    pub(crate) answer: Result<(StatusResponse, AskMemberResponse), String>,
+    pub(crate) answer: Result<(StatusResponse, AskMemberResponse), NoAnswer>,
 }
 
 impl Row {
@@ -25,15 +33,14 @@ impl Row {
     /// Why the member does not answer, or what it says about data that differs.
     pub(crate) fn problem(&self) -> Option<String> {
         match &self.answer {
-            Ok((status, _)) => status.errors.iter().find_map(|line| {
-                line.strip_prefix("kvorum: the data ").map(|rest| format!("The data {rest}."))
-            }),
-            Err(why) => Some(why.clone()),
+            Ok((status, _)) => status.dispute().map(|rest| format!("The data at revision {rest}.")),
+            Err(NoAnswer::Silent) => Some(SILENT.into()),
+            Err(NoAnswer::Failed(why)) => Some(why.clone()),
         }
     }
 
     fn is_silent(&self) -> bool {
-        self.answer.as_ref().is_err_and(|why| why == SILENT)
+        matches!(self.answer, Err(NoAnswer::Silent))
     }
 
     /// The name; the id of a member that was added, and has never started.
@@ -126,7 +133,7 @@ impl Survey {
 
     /// The alarms of a member. They are in the log, so any member knows them.
     pub(crate) fn alarms(&self, row: &Row) -> Option<Vec<AlarmType>> {
-        let raised = alarm::raised(&self.newest()?.0.errors).into_iter();
+        let raised = self.newest()?.0.alarms().into_iter();
         Some(raised.filter(|raised| raised.member_id == row.member.id).map(|r| r.alarm()).collect())
     }
 
@@ -222,7 +229,10 @@ mod tests {
                 status.raft_applied_index = raft_applied_index;
                 (status, AskMemberResponse { voters: vec![1, 2, 3], ..<_>::default() })
             });
-            Row { member: Member { id, ..<_>::default() }, answer: answer.ok_or(String::new()) }
+            Row {
+                member: Member { id, ..<_>::default() },
+                answer: answer.ok_or(NoAnswer::Failed(String::new())),
+            }
         };
         Survey { rows: (1..).zip(answers).map(row).collect() }
     }

@@ -17,7 +17,7 @@ pub(crate) fn BranchRow() -> impl IntoView {
     };
     let times = move || {
         let text = " From the archive it can also copy a time in UTC, or an age such as 10m.";
-        page.alarms.status_line("archived").map(|_| text)
+        page.alarms.archive().map(|_| text)
     };
     let saved = Branch::saved().into_iter().map(|record| {
         let address = format!("?branch={}", record.name);

@@ -1,13 +1,14 @@
 //! Describes the state of the archive, and decides when to offer the user a manual backup instead.
 
+use api::status_lines::ArchiveStatus;
+
 /// The minimum interval between two offers of a backup.
 const OFFER_INTERVAL_MS: f64 = 60.0 * 60.0 * 1000.0;
 
-/// Parses a status line of the form `archived until TIME; ERROR` into its time and its error.
-pub fn read_status(line: &str) -> (Option<&str>, Option<&str>) {
-    let (state, failure) =
-        line.split_once("; ").map_or((line, None), |parts| (parts.0, Some(parts.1)));
-    (state.strip_prefix("archived until "), failure)
+/// Whether archiving fails until the user allows the folder again. That error comes from the
+/// browser or from `folder.js`, through the member's status, and so has only a text.
+pub fn needs_permission(status: &ArchiveStatus) -> bool {
+    status.failure.as_ref().is_some_and(|text| text.contains("permission"))
 }
 
 /// A sentence that tells how far the archive lags behind.
@@ -49,9 +50,15 @@ mod tests {
     }
 
     #[test]
-    fn a_status_line_has_a_time_and_a_failure() {
-        assert_eq!(read_status("archived until T; a; b"), (Some("T"), Some("a; b")));
-        assert_eq!(read_status("archived nothing yet"), (None, None));
+    fn the_error_of_a_folder_without_permission_is_recognised() {
+        let text = "the browser needs your permission for it again";
+        assert!(include_str!("../../../scripts/folder.js").contains(text));
+        let failing = |text: &str| ArchiveStatus { until: None, failure: Some(text.into()) };
+        assert!(needs_permission(&failing(text)) && !needs_permission(&failing("it is full")));
+    }
+
+    #[test]
+    fn an_age_is_rounded_up() {
         assert_eq!(age(Some(121)), "Every change older than 3 minutes is archived.");
     }
 }

@@ -56,7 +56,7 @@ impl ArchiveFolder {
     /// Loads the chosen folder from local storage, and updates the members of this page.
     pub(crate) fn reload(self) {
         self.name.set(storage::get_local(&self.storage_key()).unwrap_or_default());
-        self.alarms.lines.set(Vec::new());
+        self.alarms.status.set(<_>::default());
         for name in self.hosting.hosted() {
             self.hosting.send_to_worker(&name, &ToWorker::Archive(self.is_chosen()));
         }

@@ -1,6 +1,7 @@
 //! The rows of the *Data* panel that show the archive and, on a read replica, the state of
 //! replication.
 
+use api::status_lines::ArchiveStatus;
 use js_sys::Date;
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
@@ -21,17 +22,16 @@ pub(crate) fn SidecarStatus() -> impl IntoView {
     let follows = move || {
         let line = format!(
             "This server {}.",
-            page.alarms.status_line("follows")?.replacen(": ", " and ", 1)
+            page.alarms.replica()?.to_string().replacen(": ", " and ", 1)
         );
         Some(view! { <p data-field="follows">{line}</p> })
     };
     let archived = move || {
-        let line = page.alarms.status_line("archived")?;
-        let (until, failure) = archive::read_status(&line);
+        let ArchiveStatus { until, failure } = page.alarms.archive()?;
         let seconds =
-            until.map(|until| ((Date::now() - Date::parse(until)) / 1000.0).ceil() as u64);
+            until.map(|until| ((Date::now() - Date::parse(&until)) / 1000.0).ceil() as u64);
         // Only the error's first sentence is shown, because the rest explains command-line flags.
-        let failure = failure.and_then(|text| text.split(". ").next());
+        let failure = failure.as_deref().and_then(|text| text.split(". ").next());
         let failure = failure.map(|text| format!(" Archiving is failing: {text}."));
         Some(view! {
             <p data-field="archived">
@@ -57,7 +57,7 @@ pub(crate) fn FolderRow() -> impl IntoView {
         name => format!("the folder “{name}”"),
     };
     let needs_permission =
-        move || page.alarms.status_line("archived").is_some_and(|text| text.contains("permission"));
+        move || page.alarms.archive().is_some_and(|it| archive::needs_permission(&it));
     view! {
         <div class="deed" data-deed="archive">
             <p><strong>"Archive"</strong> " every change within seconds, into " {location} "."</p>

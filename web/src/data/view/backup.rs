@@ -86,13 +86,10 @@ pub(crate) fn BackupRow() -> impl IntoView {
 pub(crate) fn BackupOffer() -> impl IntoView {
     let backups = expect_context::<Backups>();
     let is_due = move || {
-        // `status_line` is refreshed every few seconds, so reading it also makes this closure rerun
-        // regularly. A `;` in the line means that archiving is failing.
-        let is_archived = backups
-            .page
-            .alarms
-            .status_line("archived until")
-            .is_some_and(|line| !line.contains(';'));
+        // The status is refreshed every few seconds, so reading it also makes this closure rerun
+        // regularly.
+        let status = backups.page.alarms.archive();
+        let is_archived = status.is_some_and(|it| it.until.is_some() && it.failure.is_none());
         let revision = backups
             .page
             .members

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmType, StatusRequest};
+use api::maintenance::{
+    AlarmAction, AlarmMember, AlarmRequest, AlarmType, StatusRequest, StatusResponse,
+};
 use api::session::{Request, Response};
+use api::status_lines::{ArchiveStatus, ReplicaStatus};
 use leptos::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 
 use crate::browser::time;
-use crate::page::rules::{alarm, outcome};
+use crate::page::rules::outcome;
 use crate::page::state::connection::Connection;
 use crate::reactive::effect;
 use crate::shared::rules::progress::Progress;
@@ -21,19 +24,19 @@ const POLL_INTERVAL_MS: u32 = 5000;
 /// after the refusal.
 const RAISE_DELAY: Duration = Duration::from_millis(300);
 
-/// The alarms of the cluster, and the other lines of a member's status. Copies share them.
+/// The alarms of the cluster, and the states of its archive and replica. Copies share them.
 #[derive(Clone, Copy)]
 pub(crate) struct Alarms {
     connection: Connection,
     /// The alarms that a member reported last.
     pub(crate) raised: RwSignal<Vec<AlarmMember>>,
-    /// The `errors` lines of the last Status response. They also describe the archive.
-    pub(crate) lines: RwSignal<Vec<String>>,
+    /// The last status of a member.
+    pub(crate) status: RwSignal<StatusResponse>,
 }
 
 impl Alarms {
     pub(crate) fn new(connection: Connection) -> Self {
-        Self { connection, raised: RwSignal::default(), lines: RwSignal::default() }
+        Self { connection, raised: RwSignal::default(), status: RwSignal::default() }
     }
 
     /// Reads the alarms regularly, as long as the page is open.
@@ -41,7 +44,7 @@ impl Alarms {
         effect(move || {
             self.connection.login.number.track();
             self.raised.set(Vec::new());
-            self.lines.set(Vec::new());
+            self.status.set(<_>::default());
         });
         effect(move || {
             self.connection.reroutes.track();
@@ -65,17 +68,22 @@ impl Alarms {
         if let Ok(Response::Status(status)) =
             self.connection.request(&Request::Status(StatusRequest {})).await.result
         {
-            let raised = alarm::raised(&status.errors);
+            let raised = status.alarms();
             if self.raised.get_untracked() != raised {
                 self.raised.set(raised);
             }
-            self.lines.set(status.errors);
+            self.status.set(status);
         }
     }
 
-    /// The first line in the `errors` of the last Status response that starts with `prefix`.
-    pub(crate) fn status_line(self, prefix: &str) -> Option<String> {
-        self.lines.with(|lines| lines.iter().find(|line| line.starts_with(prefix)).cloned())
+    /// The state of the archive in the last status, if the member has one.
+    pub(crate) fn archive(self) -> Option<ArchiveStatus> {
+        self.status.with(StatusResponse::archive)
+    }
+
+    /// The state of the replica in the last status, if the cluster is one.
+    pub(crate) fn replica(self) -> Option<ReplicaStatus> {
+        self.status.with(StatusResponse::replica)
     }
 
     /// Schedules a read of the alarms, after an alarm has caused a request to fail.

@@ -1,7 +1,7 @@
 //! How a member that does not lead finds out how far the leader has archived. The member keeps the
 //! later history, so that it can continue the archive if it becomes the leader.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::Result;
 use api::history::HistoryPartRequest;
@@ -12,9 +12,6 @@ use super::objects::Archive;
 use super::series::UNVERSIONED_EVERY;
 use crate::member::Member;
 use crate::runtime::{now_ms, timeout};
-
-/// Begins the status line of a member that knows how far the archive reaches.
-pub(super) const ARCHIVED_UNTIL: &str = "archived until ";
 
 /// How long the leader may take to confirm a sample, or to send its status.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
@@ -59,8 +56,11 @@ impl Observer {
             }
         }
         // Only the leader has checked that those revisions are of this cluster's history.
-        let checked_ms = timeout(CONFIRM_TIMEOUT, leaders_time(member)).await.flatten();
-        archived.time_ms = archived.time_ms.max(until_ms.min(checked_ms.unwrap_or(0)));
+        let checked_ms = match timeout(CONFIRM_TIMEOUT, member.leader_status()).await {
+            Some(Ok((_, leader))) => leader.archived_until_ms,
+            _ => 0,
+        };
+        archived.time_ms = archived.time_ms.max(until_ms.min(checked_ms));
         Ok(())
     }
 
@@ -79,14 +79,6 @@ impl Observer {
         let start = states.iter().rfind(|(_, marker)| marker.after_gap || end.is_none());
         Ok(start.map_or(0, |(state, _)| state.revision))
     }
-}
-
-/// The time until which the leader says that all is archived, if it does.
-async fn leaders_time(member: &Member) -> Option<u64> {
-    let (_, status) = member.leader_status().await.ok()?;
-    let line = status.errors.iter().find_map(|line| line.strip_prefix(ARCHIVED_UNTIL))?;
-    let time = humantime::parse_rfc3339(line.split(';').next()?).ok()?;
-    u64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()
 }
 
 /// The member's revision, leases and users; `None` unless the leader confirms them.

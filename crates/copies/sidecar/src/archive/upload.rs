@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use api::sidecar::Archived;
+use api::status_lines::ArchiveStatus;
 use archive::Moment;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::founding::check_while_founding;
-use super::observer::{ARCHIVED_UNTIL, Observer};
+use super::observer::Observer;
 use super::reader::Reader;
 use super::resume::Known;
 use super::samples::Samples;
@@ -153,15 +154,14 @@ impl Archiver {
 
     /// Reports the archive's progress to the node, and logs failure and recovery.
     fn report(&mut self, result: Result<()>) {
-        let mut line = match self.archived.time_ms {
-            0 => "archived nothing yet".into(),
-            time_ms => format!("{ARCHIVED_UNTIL}{}", format_time(time_ms)),
-        };
+        let time_ms = self.archived.time_ms;
+        let until = (time_ms > 0).then(|| format_time(time_ms).to_string());
+        let mut status = ArchiveStatus { until, failure: None };
         let failures = if result.is_err() { self.failures + 1 } else { 0 };
         match result {
             Ok(()) if self.failures >= FAILURE_THRESHOLD => info!("the archive works again"),
             Err(error) if failures >= FAILURE_THRESHOLD => {
-                line += &format!("; {error:#}");
+                status.failure = Some(format!("{error:#}"));
                 if failures == FAILURE_THRESHOLD {
                     warn!("nothing is archived at present: {error:#}");
                 }
@@ -172,6 +172,10 @@ impl Archiver {
         let revision = self.archived.revision;
         self.samples.forget_until(revision);
         self.member.host.send(Archived { revision, is_failing: failures > 0 }.into());
-        self.member.update_status(|lines| lines.archive = line);
+        self.member.update_status(|lines| {
+            lines.archive = status.to_string();
+            // The line has whole seconds.
+            lines.archived_until_ms = time_ms - time_ms % 1000;
+        });
     }
 }

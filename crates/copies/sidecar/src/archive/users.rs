@@ -74,7 +74,7 @@ impl Archive {
         }
         let chosen = choose(own, newest, users)?;
         if chosen.is_from_replica {
-            warn!("a replica has written this archive, and {}", api::follow::USERS_OUTDATED);
+            warn!("a replica has written this archive, and {}", api::status_lines::USERS_OUTDATED);
         }
         Ok(chosen)
     }

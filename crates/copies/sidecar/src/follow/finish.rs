@@ -17,7 +17,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::follow::{FOLLOWS, FinishRequest, FinishResponse, FollowRequest, OutOfBand};
+use api::follow::{FinishRequest, FinishResponse, FollowRequest, OutOfBand};
 use api::history::GrantedLease;
 use api::kv::ResponseHeader;
 use api::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
@@ -249,7 +249,7 @@ fn check_source(cluster: u64, status: &StatusResponse) -> Result<()> {
     if id != cluster {
         return Err(refused(format!("this cluster follows cluster {cluster:x}, not {id:x}")));
     }
-    match status.errors.iter().any(|line| line.starts_with(FOLLOWS)) {
+    match status.replica().is_some() {
         true => Err(refused(format!(
             "cluster {cluster:x} is a replica itself, so a fence there would stop no write. Run \
              `follow finish` there first, and then here"

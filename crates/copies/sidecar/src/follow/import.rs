@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::follow::FollowRequest;
 use api::history::HistoryRow;
 use api::kv::KeyValue;
-use api::{Error, Message as _, Result};
+use api::{Code, Error, Message as _, Result};
 use backup::Metadata;
 use mvcc::Revision;
 use mvcc::history::{decode_row_key, history_row};
@@ -51,7 +51,10 @@ impl Importer<'_> {
         let Local { revision, leases, compact_revision: compacted, .. } =
             local::state(self.member).await?;
         let compacted = self.source.first_readable(compacted.max(1), newest).await?;
-        let loaded = load(self.source, self.status).await?;
+        // A replica that has data goes on serving it until its disk has space for the backup.
+        let has_data = self.member.reached() > 1;
+        let no_spool = if has_data { Code::ResourceExhausted } else { Code::FailedPrecondition };
+        let loaded = load(self.source, self.status, no_spool).await?;
         let Metadata { compact_revision, leases: mut granted, auth } = loaded.metadata.clone();
         let last = loaded.revision;
         // An older state of the followed cluster does not fit to what earlier imports have left.

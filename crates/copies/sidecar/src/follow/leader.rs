@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::follow::{FOLLOWS, UNFED, WITHOUT_FOLLOW};
-use api::{Error, Result};
+use api::Result;
+use api::follow::unfed;
 
 use super::status::Status;
 use crate::USER_LOG;
@@ -46,7 +46,7 @@ impl LeaderCheck {
     /// Like [`check_fed`](Self::check_fed), but asks the leader in any case.
     pub(super) async fn check_fed_now(&self) -> Result<()> {
         match self.check_leader().await {
-            Some(id) => Err(Error::Unavailable(format!("{UNFED}: it {}", fed_by_nobody(id)))),
+            Some(id) => Err(unfed(&format!("it {}", fed_by_nobody(id)))),
             None => Ok(()),
         }
     }
@@ -67,12 +67,10 @@ impl LeaderCheck {
             return None;
         }
         let (id, status) = self.member.leader_status().await.ok()?;
-        // There is no such line before following has begun, nor in earlier releases.
-        let feeds = |line: &String| line.starts_with(FOLLOWS) && !line.contains(WITHOUT_FOLLOW);
-        if status.errors.iter().any(feeds) {
+        if status.feeds {
             return None;
         }
-        // Nor is there one after a cutover, which the leader applies first.
+        // The leader also stops feeding after a cutover, which it applies first.
         self.member.catch_up().await.ok()?;
         (self.member.state().follows != Some(false)).then_some(id)
     }

@@ -19,8 +19,6 @@ use crate::USER_LOG;
 use crate::runtime::{now_ms, sleep, timeout};
 
 const PAGE_KEYS: i64 = 200;
-/// The beginning of the error for a backup that does not fit on the disk.
-pub(super) const NO_SPOOL: &str = "kvorum: cannot keep the backup of the followed cluster";
 /// The longest wait for the next part of a backup.
 const PART_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The length of the SHA-256 at the end of a backup, which `remaining_bytes` does not count.
@@ -118,19 +116,26 @@ fn broken(reason: impl ToString) -> Error {
 
 /// Loads a backup. If only a prefix is followed and the backup is larger than the host's
 /// memory, loads the current keys with that prefix instead, if they are smaller.
-pub(super) async fn load(source: &Source, status: &Status) -> Result<Loaded> {
+///
+/// If the backup does not fit on the disk, the error has the code `no_spool`.
+pub(super) async fn load(source: &Source, status: &Status, no_spool: Code) -> Result<Loaded> {
     if !source.settings.prefix.is_empty()
         && u64::try_from(source.status().await?.db_size).unwrap_or(0) > source.settings.memory_bytes
         && let Some(keys) = source.load_keys().await?
     {
         return Ok(keys);
     }
-    load_backup(source, status).await
+    check_backup(download(source, status, no_spool).await?, status).await
 }
 
 /// Loads a backup. It is the state of one member, which may lag behind the others.
 pub(super) async fn load_backup(source: &Source, status: &Status) -> Result<Loaded> {
-    let backup = Import::open(download(source, status).await?).map_err(broken)?;
+    check_backup(download(source, status, Code::FailedPrecondition).await?, status).await
+}
+
+/// Reads a backup once, to check it.
+async fn check_backup(file: Arc<dyn backup::Source>, status: &Status) -> Result<Loaded> {
+    let backup = Import::open(file).map_err(broken)?;
     let progress = Progress::new(status, "checking its backup");
     let mut pass = Pass { parts: Some(backup.parts(true)), keys: None, count: 0, progress };
     let mut revision = 1;
@@ -154,11 +159,17 @@ pub(super) async fn load_backup(source: &Source, status: &Status) -> Result<Load
     })
 }
 
-async fn download(source: &Source, status: &Status) -> Result<Arc<dyn backup::Source>> {
+async fn download(
+    source: &Source,
+    status: &Status,
+    no_spool: Code,
+) -> Result<Arc<dyn backup::Source>> {
     // The call also renews the login, which the stream cannot do.
     source.status().await?;
-    let no_space =
-        |reason: String| Error::Other(Code::FailedPrecondition, format!("{NO_SPOOL}: {reason}"));
+    let no_space = |reason: String| {
+        let text = format!("kvorum: cannot keep the backup of the followed cluster: {reason}");
+        Error::Other(no_spool, text)
+    };
     let mut progress = None;
     let (mut stream, mut spool) = (source.snapshot(), None::<Box<dyn Spool>>);
     let mut remaining = u64::MAX;

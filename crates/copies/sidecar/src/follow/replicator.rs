@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use api::follow::FollowRequest;
-use api::maintenance::{StatusRequest, StatusResponse};
+use api::maintenance::{AlarmType, StatusRequest, StatusResponse};
 use api::sidecar::MemberState;
 use api::watch::{WatchCreateRequest, WatchResponse};
 use api::{Bytes, Code, Error, prefix_range};
@@ -17,7 +17,6 @@ use super::batcher::{Batcher, ChangeBatch};
 use super::compare::Comparer;
 use super::finish::Cutover;
 use super::import::Importer;
-use super::load::NO_SPOOL;
 use super::source::{Answers, Settings, Source};
 use super::status::Status;
 use super::waits::Waits;
@@ -96,12 +95,8 @@ impl Replicator<'_> {
             if !replicates(&self.member.state()) {
                 continue;
             }
-            // A replica that has data goes on serving it until its disk has more space.
-            let waits_for_disk = matches!(error, Error::Other(Code::ResourceExhausted, _))
-                || error.text().starts_with(NO_SPOOL) && self.member.reached() > 1;
-            if let Error::Other(Code::FailedPrecondition, text) = &error
-                && !waits_for_disk
-            {
+            let waits_for_disk = matches!(error, Error::Other(Code::ResourceExhausted, _));
+            if let Error::Other(Code::FailedPrecondition, text) = &error {
                 return text.trim_start_matches("kvorum: ").into();
             }
             let text = with_advice(&error);
@@ -126,9 +121,7 @@ impl Replicator<'_> {
         loop {
             sleep(POLL_INTERVAL).await;
             let status = self.member.call::<StatusResponse>(StatusRequest {}).await;
-            if status.is_ok_and(|status| {
-                !status.errors.iter().any(|line| line.contains("alarm:NOSPACE"))
-            }) {
+            if status.is_ok_and(|status| !status.has_alarm(AlarmType::NoSpace)) {
                 return;
             }
         }

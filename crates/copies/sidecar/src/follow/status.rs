@@ -4,8 +4,9 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use api::follow::{FOLLOWS, ONLY_PREFIX, USERS_OUTDATED};
+use api::maintenance::AlarmType;
 use api::sidecar::MemberState;
+use api::status_lines::{ReplicaNote, ReplicaStatus};
 use api::{Code, Result};
 use tokio::sync::watch;
 
@@ -106,7 +107,8 @@ impl Status {
         let (_, newest, status) =
             tokio::try_join!(source.fetch_auth_enabled(), source.newest(), source.status())?;
         // Take the alarms from the status, because etcd writes each request for them to its log.
-        let alarms = status.errors.iter().filter_map(|line| corrupt_member(line)).collect();
+        let corrupt = status.alarms().into_iter().filter(|it| it.alarm() == AlarmType::Corrupt);
+        let alarms = corrupt.map(|alarm| alarm.member_id).collect();
         Ok(((newest - self.member.reached()).max(0), alarms))
     }
 
@@ -138,35 +140,32 @@ impl Status {
         if follows == Some(false) {
             return;
         }
-        let mut line = format!("{FOLLOWS}{}: ", self.source.settings.urls);
-        line += &match differs_at {
+
+        let mut notes = vec![ReplicaNote::Other(match differs_at {
             0 => format!("{}; {}", report.progress(), report.comparison),
             revision => format!("differs at revision {revision}. {}", self.advice()),
-        };
-        if let Some(loading) = &report.loading {
-            line += &format!("; {loading}");
-        }
+        })];
+        notes.extend(report.loading.clone().map(ReplicaNote::Other));
         if let Some(error) = report.interruption.as_ref().filter(|_| differs_at == 0) {
-            line += &format!("; following is interrupted: {error}");
+            notes.push(ReplicaNote::Other(format!("following is interrupted: {error}")));
         }
         if !self.source.settings.prefix.is_empty() {
-            line += &format!(
-                "; {ONLY_PREFIX} {:?}",
-                String::from_utf8_lossy(&self.source.settings.prefix)
-            );
+            let prefix = String::from_utf8_lossy(&self.source.settings.prefix);
+            notes.push(ReplicaNote::OnlyPrefix(format!("{prefix:?}")));
         }
         if is_finishing || report.alarms.contains(&cluster) {
-            line += &format!(
-                "; `follow finish` has begun and is not complete, so neither cluster may accept \
+            notes.push(ReplicaNote::Other(format!(
+                "`follow finish` has begun and is not complete, so neither cluster may accept \
                  writes: run `kvorum ctl follow finish` again, or go back with `etcdctl alarm \
                  disarm` at cluster {followed:x}"
-            );
+            )));
         } else if let Some(id) = report.alarms.first() {
-            line += &format!("; {}", fenced_by_another(followed, *id));
+            notes.push(ReplicaNote::Other(fenced_by_another(followed, *id)));
         }
-        if let Some(reason) = &report.users {
-            line += &format!("; {USERS_OUTDATED}: {reason}");
-        }
+        notes.extend(report.users.clone().map(ReplicaNote::UsersOutdated));
+
+        let urls = self.source.settings.urls.clone();
+        let line = ReplicaStatus::Following { urls, notes }.to_string();
         let is_unfed = report.idle_leader.is_some();
         self.member.update_status(|lines| (lines.follow, lines.is_unfed) = (line, is_unfed));
     }
@@ -192,10 +191,4 @@ pub(super) fn fenced_by_another(cluster: u64, id: u64) -> String {
         "cluster {cluster:x} accepts no writes: it has the alarm CORRUPT under the id {id:x}, \
          from one of its members or from another replica that takes its place"
     )
-}
-
-/// The id in a status line such as `memberID:7 alarm:CORRUPT`. Go's protobuf varies the spaces.
-fn corrupt_member(line: &str) -> Option<u64> {
-    let line: String = line.split_whitespace().collect();
-    line.strip_prefix("memberID:")?.strip_suffix("alarm:CORRUPT")?.parse().ok()
 }

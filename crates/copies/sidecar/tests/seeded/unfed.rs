@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api::Result;
-use api::follow::{FinishRequest, UNFED};
+use api::follow::FinishRequest;
 use api::kv::{RangeRequest, RangeResponse};
 use api::maintenance::{MoveLeaderRequest, StatusRequest, StatusResponse};
 use storage::MemDirectory;
@@ -14,6 +14,8 @@ use crate::cluster::{self, Member};
 use crate::host::{Rng, run};
 use crate::replica::{assert_says, put};
 use crate::source::{Cluster, all_keys};
+
+const UNFED: &str = "kvorum: this replica may be out of date, and refuses linearizable reads";
 
 /// Starts a replica, of whose members the first may run without following.
 async fn start(source: &Cluster, directories: Vec<MemDirectory>, all_follow: bool) -> Vec<Member> {

@@ -6,9 +6,11 @@
 //!                                     └─ Pass ──► node ─► client   this member answers
 //! ```
 
-use api::follow::{FOLLOWS, UNFED, WITHOUT_FOLLOW};
+use api::ask::SidecarStatus;
+use api::follow::unfed;
 use api::session::{Call, ClientMessage, Credentials, Request, ServerMessage};
 use api::sidecar::{Archived, MemberState, SessionCall, SidecarTasks, StatusLines, restored_from};
+use api::status_lines::ReplicaStatus;
 use api::{Code, Error, Result};
 use mvcc::check;
 
@@ -52,10 +54,16 @@ impl Sidecar {
     /// The lines for the member's status about following and archiving.
     pub(crate) fn status_lines(&self, followed: &Followed, leads: bool) -> Vec<String> {
         let follow = match followed.is_following() && !self.tasks.follows {
-            true => without_follow(followed.cluster, leads),
+            true => ReplicaStatus::WithoutFollow { cluster: followed.cluster, leads }.to_string(),
             false => self.lines.follow.clone(),
         };
         [follow, self.lines.archive.clone()].into_iter().filter(|line| !line.is_empty()).collect()
+    }
+
+    /// What the sidecars of other members decide by.
+    pub(crate) fn status(&self) -> SidecarStatus {
+        let feeds = self.tasks.follows && !self.lines.follow.is_empty();
+        SidecarStatus { feeds, archived_until_ms: self.lines.archived_until_ms }
     }
 
     /// Whether this is a member of a replica that has no means to become current: it cannot ask the
@@ -75,9 +83,9 @@ impl Sidecar {
         }
         followed.check_serving()?;
         let member = if self.tasks.follows { "its leader" } else { "this member" };
-        Err(Error::Unavailable(format!(
-            "{UNFED}: it follows cluster {:x}, and {member} runs without --follow. Start all its \
-             members with --follow",
+        Err(unfed(&format!(
+            "it follows cluster {:x}, and {member} runs without --follow. Start all its members \
+             with --follow",
             followed.cluster
         )))
     }
@@ -121,16 +129,6 @@ impl Sidecar {
         };
         Err(Error::Other(Code::FailedPrecondition, refusal.into()))
     }
-}
-
-/// The status line of a member of a replica that has no sidecar to follow with.
-fn without_follow(cluster: u64, leads: bool) -> String {
-    let state = if leads { "is fed by nobody" } else { "cannot tell whether it is current" };
-    format!(
-        "{FOLLOWS}cluster {cluster:x}: {state}, because {WITHOUT_FOLLOW}. It refuses writes and \
-         linearizable reads. Start it with --follow, also to make it a cluster of its own by \
-         `kvorum ctl follow finish`"
-    )
 }
 
 /// Routes the answers in the sidecar's own session to the sidecar. Other outputs stay unchanged.

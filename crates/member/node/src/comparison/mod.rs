@@ -24,6 +24,7 @@ use std::collections::VecDeque;
 
 use api::frame::Fingerprint;
 use api::identity::RaftId;
+use api::status_lines::COMPARED;
 use litemap::LiteMap;
 use mvcc::HashCursor;
 use sha2::{Digest, Sha256};
@@ -277,7 +278,7 @@ impl Outcome {
 /// The result for the user, with what to do.
 impl std::fmt::Display for Outcome {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "the data at revision {}", self.revision)?;
+        write!(f, "{COMPARED}{}", self.revision)?;
         let parts = [
             ("differs from that of", &self.different),
             ("equals that of", &self.equal),

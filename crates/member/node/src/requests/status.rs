@@ -1,6 +1,7 @@
 //! Builds the answer to Status, from this member's own state.
 
 use api::maintenance::{AlarmType, DowngradeInfo, StatusResponse};
+use api::status_lines::AlarmStatus;
 use api::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Error};
 
 use super::Frontend;
@@ -14,7 +15,9 @@ impl Frontend<'_> {
         StatusResponse {
             leader: self.raft.leader().min(1),
             is_learner: self.raft.is_learner(),
-            errors: raised.map(|alarm| format!("alarm:{} ", alarm.name())).collect(),
+            errors: raised
+                .map(|alarm| AlarmStatus { member_id: None, alarm }.to_string())
+                .collect(),
             ..StatusResponse::default()
         }
     }

@@ -4,6 +4,7 @@ use api::identity::RaftId;
 use api::kv::{RequestOp, ResponseHeader, TxnRequest};
 use api::maintenance::{AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
 use api::session::Request;
+use api::status_lines::AlarmStatus;
 use api::{Error, Result};
 use prost::Message;
 
@@ -123,9 +124,9 @@ impl Alarms {
 
     /// One line for each alarm, in the format of etcd's `StatusResponse.errors`.
     pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
-        self.raised
-            .iter()
-            .map(|raised| format!("memberID:{} alarm:{} ", raised.member_id, raised.alarm().name()))
+        self.raised.iter().map(|raised| {
+            AlarmStatus { member_id: Some(raised.member_id), alarm: raised.alarm() }.to_string()
+        })
     }
 }
 

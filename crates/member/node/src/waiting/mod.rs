@@ -93,6 +93,7 @@ impl Waiting {
                     requests: local.requests,
                     store_bytes: state.store.bytes(),
                     voters: raft.voters().to_vec(),
+                    sidecar: Some(local.sidecar.status()),
                     ..<_>::default()
                 })
             });
