@@ -244,6 +244,9 @@ where
         let Store { generation, summary, .. } = self.current()?;
         let (length, reserved) = (generation.length(), generation.reserved());
         let (needs_purge, is_sparse) = (summary.needs_purge(), summary.bytes < length / 3);
+        // An emptied store may still have its newest tombstones.
+        let is_empty = summary.bytes < length / 16;
+        let is_unusable = is_empty && (SEGMENT_BYTES..UNUSABLE_BYTES).contains(&length);
         if self.reserve.confined_at.is_none() && reserved < wanted {
             self.hold_space_for_log()?;
             if !self.try_reserve(wanted, RESERVE_PAGE_BYTES, false)? {
@@ -265,6 +268,10 @@ where
             });
             let sizes = self.reserve_sizes().map(|bytes| (bytes, RESERVE_PAGE_BYTES));
             for (bytes, page) in sizes.chain(scattered) {
+                // A file that is too short even for this may double: enough stays for the log.
+                if page < RESERVE_PAGE_BYTES && is_unusable {
+                    self.empty_reserve_file()?;
+                }
                 if self.try_reserve(bytes, page, true)? {
                     break;
                 }
@@ -278,9 +285,10 @@ where
     /// Prepares a transaction on a confined file, which may take the log's space only as a last
     /// resort.
     pub(super) fn confine_change(&mut self) -> Outcome<()> {
-        // The file may have grown since it was confined, by its reserve or in this job.
+        // A file that is smaller than a segment could keep no reserve. It may have grown since it
+        // was confined, by its reserve or by an earlier transaction of the job.
         let length = self.current()?.generation.length();
-        let is_usable = self.reserve.confined_at.is_some() && length > UNUSABLE_BYTES;
+        let is_usable = self.reserve.confined_at.is_some() && length > SEGMENT_BYTES;
         match is_usable && self.reserve.failures < LAST_RESORT_FAILURES {
             true => self.hold_space_for_log(),
             false => Ok(()),
