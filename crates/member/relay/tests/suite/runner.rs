@@ -350,7 +350,11 @@ fn show_frame(frame: &Frame<'_>) -> String {
         },
         Frame::Present(identity) => format!("Present {}", show_identity(identity)),
         Frame::Gone(identity) => format!("Gone {}", show_identity(identity)),
-        Frame::Report(report) => format!("Report {} {:?}", report.name, report.role),
+        Frame::Report(MemberReport { name, role, .. }) => match role {
+            Role::Refused(reason) => format!("Report {name} Refused({:?})", reason.text),
+            Role::Halted(reason) => format!("Report {name} Halted({:?})", reason.text),
+            role => format!("Report {name} {role:?}"),
+        },
         Frame::Peer { route, body } => format!("Peer {} {}", show_route(route), show_text(body)),
         Frame::Client { session, body } => {
             let end = ClientMessage::decode(*body) == Ok(ClientMessage::End(End {}));
