@@ -43,6 +43,6 @@ pub struct Sleep {
     pub retention: Retention,
     /// Whether the last run has left an incomplete copy of the store's file, which is continued.
     pub has_copy: bool,
-    /// That of the last run's last [`Upkeep`](crate::Upkeep).
+    /// The generation that the last [`Upkeep`](crate::Upkeep) of the last run has named.
     pub requested_generation: u64,
 }
