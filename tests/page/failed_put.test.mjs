@@ -20,12 +20,12 @@ scene('a put that found no member is shown as not done once there is a leader', 
   await tab.row('before', 'v');
   for (const name of MEMBERS) await tab.press(name, 'Stop');
   for (const name of MEMBERS) await tab.member(name, { role: 'stopped' });
+  await tab.caption(/No member is reachable/);
   await tab.put('k', 'lost');
-  // The reason varies, because the last member may still be stopping.
-  await tab.putSays(IN_DOUBT);
+  await tab.putSays(/, so nothing was sent: .* that holds it$/);
 
   for (const name of MEMBERS) await tab.press(name, 'Restart');
-  await tab.putSays(/^Put “k”: .* As of revision 2, it was not done so far\.$/);
+  await tab.putSays(/^Put “k”: failed while the cluster was unavailable\.$/);
   assert.equal(await hub.etcdctl.run('get', 'k'), '');
 });
 
@@ -83,15 +83,31 @@ scene('a put whose member stopped before it answered is shown as done', async (s
   assert.ok((await hub.etcdctl.run('get', 'k')).includes(LARGE));
 });
 
+/** Runs in a page. Its sockets hold back what they send, until `releaseFrames` is called. */
+function holdFrames() {
+  const { send } = WebSocket.prototype;
+  self.heldFrames = [];
+  WebSocket.prototype.send = function (data) {
+    self.heldFrames.push([this, data.slice()]);
+  };
+  self.releaseFrames = () => {
+    WebSocket.prototype.send = send;
+    for (const [socket, data] of self.heldFrames) socket.send(data);
+  };
+}
+
 scene('other writes during an outage are shown as not done afterwards', async (stage) => {
   const { hub, host, visitor } = await hostAndVisitor(stage);
   const { page } = visitor;
   const button = (name) => page.getByRole('button', { name, exact: true });
   async function pressDuringOutage(control, outcome, meanwhile) {
-    await host.press('1', 'Stop');
-    await visitor.caption(/No member is reachable/);
+    // The member goes while the write is on its way, so the page cannot know that it has not arrived.
+    await page.evaluate(holdFrames);
     await control.click();
+    await page.waitForFunction(() => self.heldFrames.length > 0);
+    await host.press('1', 'Stop');
     await visitor.putSays(IN_DOUBT);
+    await page.evaluate(() => self.releaseFrames());
     await meanwhile?.();
     await host.press('1', 'Restart');
     await visitor.putSays(outcome);
