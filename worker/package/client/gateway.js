@@ -11,7 +11,7 @@ import { bodyOf } from './request-id.js';
 import { refusal, withRetryAfter } from './retries.js';
 import { withSignals } from './signals.js';
 import { Health, Watchdog, isRepeatable } from './stalls.js';
-import { Swaps, isSwap } from './swaps.js';
+import { Swaps, doubtRefusal, isSwap } from './swaps.js';
 import { REAL_TIME } from './time.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.
@@ -79,7 +79,7 @@ export class Gateway {
   /** `token` is a user's, as etcd gave it. */
   async call(path, request, signal, token) {
     const send = (either) => {
-      const post = (message, route) => this.#call(path, message, either, token, route);
+      const post = (message, route) => this.#call(path, message, either, token, route).catch(doubtRefusal);
       return isSwap(path, request) ? this.#swaps.send(request, post, this.#fetch) : post(request);
     };
     if (!this.#watchdog || !isRepeatable(path)) return this.#whileOpen(signal, send);
