@@ -133,9 +133,10 @@ test('a restore on a full disk says so by its kind, and keeps the old data', asy
     syncBuiltinESMExports();
     const { restoreStore } = await import('kvorum');
     const backup = fs.readFileSync('backup.db');
-    await restoreStore({ dir: 'full', backup, replace: true }).catch(({ kind }) => console.log(kind));
+    await restoreStore({ dir: 'full', backup, replace: true })
+      .catch(({ kind, cause }) => console.log(kind, cause.kind));
   `);
-  assert.equal(kind, 'DiskFull\n');
+  assert.equal(kind, 'DiskFull DiskFull\n');
   assert.equal(await keysIn(dir), 'old');
 });
 

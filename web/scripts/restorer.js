@@ -8,8 +8,8 @@
 /// <reference lib="dom" />
 
 import { answerRemoval } from '../../worker/package/browser/removal.js';
-import { kindOfText } from '../../worker/package/client/error-kinds.js';
 import { RESTORED_FILE } from '../../worker/package/generated/constants.js';
+import { restoreArchive } from '../../worker/package/host/archive-restore.js';
 import { createSidecar } from './folder.js';
 import { unpacked } from './unpack.js';
 import { loadModule } from './wasm.js';
@@ -118,7 +118,8 @@ async function inFiles(staging, members) {
         const bytes = block.subarray(0, first.read(block, { at }));
         if (bytes.length < Math.min(COPY_BYTES, size - at))
           throw new Error('the store cannot be read');
-        if (copy.write(bytes, { at }) < bytes.length) throw new Error('the disk is full');
+        if (copy.write(bytes, { at }) < bytes.length)
+          throw Object.assign(new Error('the disk is full'), { kind: 'DiskFull' });
         show(meter.update((number - 1) * size + at, (members - 1) * size));
       }
       copy.flush();
@@ -172,7 +173,7 @@ async function prepare({ file: chosen, folder, at, members, staging }) {
     readBackup(file, 'Writing the new store', false, store.add);
   } else {
     const sidecar = await createSidecar(folder, at || 'true');
-    token = await sidecar.restore(true, {
+    token = await restoreArchive(sidecar, true, {
       onProgress: show,
       restart() {
         tally.free();
@@ -194,8 +195,8 @@ self.onmessage = async ({ data }) => {
   try {
     self.postMessage(await (data.type === 'remove' ? answerRemoval(data) : prepare(data)));
   } catch (error) {
-    const { name, message } = /** @type {Error} */ (error);
-    const isFull = name === 'QuotaExceededError' || kindOfText(message) === 'DiskFull';
+    const { name, message, kind } = /** @type {Error & { kind?: string }} */ (error);
+    const isFull = name === 'QuotaExceededError' || kind === 'DiskFull';
     const full =
       'this browser has too little space for the new members beside the old ones. ' +
       'Private windows get little space. The old cluster is unchanged';

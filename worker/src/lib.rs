@@ -17,6 +17,7 @@
 
 mod callers;
 mod config;
+mod failure;
 mod heap;
 mod host;
 mod member;

@@ -13,6 +13,7 @@ use storage::Opened;
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
+use crate::failure::{Failure, name_of, reason_of, thrown};
 use crate::host::Host;
 use crate::{heap, panic};
 
@@ -62,10 +63,11 @@ impl Member {
             store_worker.reserve = storage::ReserveSize::NONE;
         }
         let log = options.log(&config);
-        let mut opened = Opened::open(disk.clone(), log, store_worker, node::generation)?;
+        let mut opened =
+            Opened::open(disk.clone(), log, store_worker, node::generation).map_err(thrown)?;
         if profile.has_small_files {
             // A page that is reloaded at its quota must know so before it takes a put.
-            opened = opened.with_reserve()?;
+            opened = opened.with_reserve().map_err(thrown)?;
         }
         disk.mark_in_use();
         if profile.has_small_store() {
@@ -196,7 +198,7 @@ impl Member {
     /// is full, in which case the host retries later.
     pub fn sync(&mut self, now: f64) -> bool {
         if let Err(error) = self.driver.persist(millis(now)) {
-            self.fail(&error.to_string());
+            self.fail(&error);
         }
         self.driver.journal.needs_retry()
     }
@@ -209,7 +211,7 @@ impl Member {
             Ok(driver::Work::More) => Work::More,
             Ok(driver::Work::Waiting) => Work::Waiting,
             Err(error) => {
-                self.fail(&error.to_string());
+                self.fail(&error);
                 Work::Done
             }
         }
@@ -364,7 +366,7 @@ impl Member {
         match self.driver.reserve_for(millis(now), request_bytes) {
             Ok(true) => self.host.want_sync(),
             Ok(false) => {}
-            Err(error) => self.fail(&error.to_string()),
+            Err(error) => self.fail(&error),
         }
     }
 
@@ -380,13 +382,12 @@ impl Member {
     }
 
     /// Stops the member after a failed write, before it sends anything that depends on it.
-    fn fail(&mut self, reason: &str) {
-        self.halt(reason.into());
+    fn fail(&mut self, failure: &dyn Failure) {
+        self.halt(reason_of(failure));
     }
 
     fn halt(&self, Reason { kind, text }: Reason) {
-        let kind = serde_wasm_bindgen::to_value(&kind).expect("a kind is serializable");
-        self.host.halted(text, kind);
+        self.host.halted(text, name_of(kind));
     }
 }
 

@@ -8,6 +8,7 @@ use storage::{Directory as _, Log, LogOptions, Recovered, RestoreError};
 use wasm_bindgen::prelude::*;
 
 use crate::config::Options;
+use crate::failure::thrown;
 
 /// The largest row of a file that grows in short steps. No request makes a larger one.
 const STORE_ROW_BYTES: usize = storage::STEPPED_ROW_BYTES / 8;
@@ -20,7 +21,8 @@ fn log_options(options: &Options) -> Result<LogOptions, JsError> {
 /// Whether this directory has neither a cluster nor data. Throws if its log is lost.
 #[wasm_bindgen(js_name = isNew)]
 pub fn is_new(options: &Options, disk: &Disk) -> Result<bool, JsError> {
-    Ok(restored::is_blank(&Log::open_unless_lost(disk.clone(), log_options(options)?)?.1))
+    let log = Log::open_unless_lost(disk.clone(), log_options(options)?).map_err(thrown)?;
+    Ok(restored::is_blank(&log.1))
 }
 
 /// Writes the store of a new directory, part by part. The first store file must be open already,
@@ -60,8 +62,9 @@ impl Restore {
         if self.step.is_some() && part.rows.iter().any(|row| row.value.len() > STORE_ROW_BYTES) {
             return Err(JsError::new("it has a value above the limit of a store; use a server"));
         }
-        let mut store = self.take_store()?;
-        store.add(std::mem::take(&mut part.rows).into_iter().map(|row| (row.key, row.value)))?;
+        let mut store = self.take_store().map_err(thrown)?;
+        let rows = std::mem::take(&mut part.rows).into_iter().map(|row| (row.key, row.value));
+        store.add(rows).map_err(thrown)?;
         (self.store, self.last) = (Some(store), part);
         Ok(())
     }
@@ -75,7 +78,7 @@ impl Restore {
     /// Raises the revision, once all parts are added.
     #[wasm_bindgen(js_name = skipTo)]
     pub fn skip_to(&mut self, revision: f64) -> Result<(), JsError> {
-        let store = self.take_store()?;
+        let store = self.take_store().map_err(thrown)?;
         self.store.insert(store).skip_to(revision as i64);
         Ok(())
     }
@@ -103,7 +106,8 @@ impl Restore {
             std::mem::take(&mut self.last);
         let (leases, state) =
             restored::leases_and_state(leases, auth.unwrap_or_default(), self.sleeps);
-        Ok(self.take_store()?.finish_with(compact_revision, leases, state)?)
+        let store = self.take_store().map_err(thrown)?;
+        store.finish_with(compact_revision, leases, state).map_err(thrown)
     }
 
     fn take_store(&mut self) -> Result<storage::Restore, RestoreError> {
@@ -119,14 +123,16 @@ impl Restore {
 /// the same `digest`. Does nothing if the directory already holds a member's data.
 #[wasm_bindgen(js_name = beginLog)]
 pub fn begin_log(options: &Options, disk: &Disk, digest: u64) -> Result<(), JsError> {
-    begin(options, Log::open(disk.clone(), log_options(options)?)?, || Ok(digest))
+    let log = Log::open(disk.clone(), log_options(options)?).map_err(thrown)?;
+    begin(options, log, || Ok(digest))
 }
 
 /// Restores a history that is a single `HistoryPartResponse`, and begins the log. Does nothing if
 /// the directory already holds a member's data.
 #[wasm_bindgen]
 pub fn restore(options: &Options, disk: &Disk, history: Vec<u8>) -> Result<(), JsError> {
-    begin(options, Log::open_unless_lost(disk.clone(), log_options(options)?)?, || {
+    let log = Log::open_unless_lost(disk.clone(), log_options(options)?).map_err(thrown)?;
+    begin(options, log, || {
         let mut restore = Restore::new(options, disk);
         restore.add(history)?;
         restore.finish()
@@ -142,5 +148,5 @@ fn begin(
         return Ok(());
     }
     let config = options.config().map_err(|error| JsError::new(&error))?;
-    Ok(storage::begin_log(log, restored::records(&config, digest()?))?)
+    storage::begin_log(log, restored::records(&config, digest()?)).map_err(thrown)
 }

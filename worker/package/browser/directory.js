@@ -183,9 +183,9 @@ export async function restore(order, blob, script) {
       thread.post(message);
     });
   // In the back-forward cache, the Worker would keep its files open.
-  const { code, reason } = await failOnPageCache(order.dir, run).finally(() => thread.end());
-  if (reason !== undefined) throw code ? new EtcdError(code, reason) : new Error(reason);
-  return undefined;
+  const { code, reason, kind } = await failOnPageCache(order.dir, run).finally(() => thread.end());
+  if (reason === undefined) return undefined;
+  throw code ? new EtcdError(code, reason) : Object.assign(new Error(reason), { kind });
 }
 
 /** @type {typeof import('../index.js').deleteDirectory} */

@@ -20,6 +20,6 @@ export async function restoreHere({ blob, ...order }) {
     return { type: 'restored' };
   } catch (/** @type {any} */ error) {
     const code = error instanceof DOMException ? undefined : error.code;
-    return { type: 'failed', code, reason: String(error.message ?? error) };
+    return { type: 'failed', code, reason: String(error.message ?? error), kind: error.kind };
   }
 }

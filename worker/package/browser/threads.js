@@ -4,6 +4,8 @@ import { batched, ports } from '../host/batch.js';
 import { RELEASED } from '../host/starts.js';
 import { startThread } from './workers.js';
 
+/** @import { ErrorKind } from '../index.js' */
+
 /** A Worker that can run one member after another. */
 export class Thread {
   /** @type {((message: any) => void) | null} */
@@ -22,7 +24,7 @@ export class Thread {
 
   /** @param {string | URL | undefined} script */
   constructor(script) {
-    const worker = startThread(script, (reason) => this.fail(reason));
+    const worker = startThread(script, (reason, kind) => this.fail(reason, kind));
     worker.onmessage = ({ data }) => {
       for (const message of data) {
         if (this.#awaited?.types.includes(message.type)) this.#endWait();
@@ -67,9 +69,10 @@ export class Thread {
    * Terminates the Worker, and reports its member as failed.
    *
    * @param {string} reason
+   * @param {ErrorKind} [kind]
    */
-  fail(reason) {
-    this.#failWith({ type: 'failed', reason });
+  fail(reason, kind) {
+    this.#failWith({ type: 'failed', reason, kind });
   }
 
   /** @param {object} message */

@@ -4,6 +4,8 @@
 
 import { startError } from '../host/starts.js';
 
+/** @import { ErrorKind } from '../index.js' */
+
 /**
  * The URL of a blob for each script of another origin. It is kept, since a Worker may load it late.
  *
@@ -15,7 +17,7 @@ const blobs = new Map();
  * Starts a thread. `failed` is called with the reason if it ends.
  *
  * @param {string | URL | undefined} url
- * @param {(reason: string) => void} failed
+ * @param {(reason: string, kind?: ErrorKind) => void} failed
  */
 export function startThread(url, failed) {
   // Chromium has none in a shared worker, and no browser has one in a service worker.
@@ -25,6 +27,7 @@ export function startThread(url, failed) {
         'as in a shared worker or a service worker: call kvorum in a page, a dedicated Worker or ' +
           "an extension's offscreen document, or keep the data in memory with open({ threads: false })",
       ),
+      'NoStorage',
     );
   }
   let worker;
@@ -36,13 +39,14 @@ export function startThread(url, failed) {
           new Worker(new URL('./thread.js', import.meta.url), { type: 'module' }),
     );
   } catch (/** @type {any} */ error) {
-    throw startError(notLoaded(` (${error.message})`));
+    throw startError(notLoaded(` (${error.message})`), 'NoStorage');
   }
-  worker.onerror = ({ message }) => failed(message || notLoaded(''));
+  worker.onerror = ({ message }) =>
+    message ? failed(message) : failed(notLoaded(''), 'NoStorage');
   return worker;
 }
 
-/** The beginning of this text gives an error the kind `NoStorage`. @param {string} rest */
+/** Other tabs find the kind `NoStorage` by the beginning of this text. @param {string} rest */
 const noWorker = (rest) => `kvorum: no Worker can be started, ${rest}`;
 
 /** @param {string} detail */

@@ -68,7 +68,7 @@ const DENIED = 'etcdserver: permission denied: ';
 export const REMOVALS = ['MemberRemoved', 'RemovedAfterRollback', 'RemovalUnverified'];
 
 /**
- * The kind of an error that has come over a connection, or of a failure to start.
+ * The kind of an error that has come over a connection.
  *
  * @param {unknown} text
  * @param {number} [code]
@@ -97,10 +97,11 @@ export function kindOfResponse(status, message) {
  * @param {any} error
  * @returns {ErrorKind | undefined}
  */
-export const kindOfFileError = (error) =>
-  error?.name === 'QuotaExceededError' || ['ENOSPC', 'EDQUOT'].includes(error?.code)
-    ? 'DiskFull'
-    : kindOfText(error?.message ?? error);
+export function kindOfFileError(error) {
+  if (isKind(error, 'DiskFull', 'NoStorage')) return error.kind;
+  const isFull = error?.name === 'QuotaExceededError' || ['ENOSPC', 'EDQUOT'].includes(error?.code);
+  return isFull ? 'DiskFull' : undefined;
+}
 
 /** @param {any} error @param {ErrorKind[]} kinds */
 export const isKind = (error, ...kinds) => kinds.includes(error?.kind);

@@ -24,7 +24,7 @@ export class Cluster {
   #waiting = 0;
   #release;
   #closed;
-  #why = 'all members have ended';
+  #why = { reason: 'all members have ended' };
 
   get capabilities() {
     return { takesProtobuf: true };
@@ -48,7 +48,7 @@ export class Cluster {
   call(path, request, signal, token) {
     return new Promise((resolve, reject) => {
       const [member] = this.#members;
-      if (!member) throw errorOfEnded(this.#why);
+      if (!member) throw errorOfEnded(this.#why.reason, this.#why.kind);
       const message = said(request);
       const refusal = sizeError(message);
       if (refusal) throw refusal;
@@ -70,7 +70,7 @@ export class Cluster {
     const session = this.#last;
     const [member] = this.#members;
     if (!member) {
-      lost(errorOfEnded(this.#why));
+      lost(errorOfEnded(this.#why.reason, this.#why.kind));
       return { say() {}, pause() {}, end() {} };
     }
     this.#streams.set(session, { member, hear, lost });
@@ -113,7 +113,7 @@ export class Cluster {
 
   /** Ends the members. */
   async close() {
-    this.#why = 'this client is closed';
+    this.#why = { reason: 'this client is closed', kind: 'Closed' };
     this.hold(1);
     const members = this.#members.splice(0);
     for (const member of members) this.#lose(member);
@@ -141,7 +141,7 @@ export class Cluster {
         this.#leads(member);
         break;
       case 'failed':
-        this.#why = message.reason;
+        this.#why = message;
         this.#members.splice(this.#members.indexOf(member), 1);
         this.#lose(member);
         member.end();
@@ -184,7 +184,7 @@ export class Cluster {
 
   // A member is gone. What it was asked may have happened.
   #lose(member) {
-    const end = errorOfEnded(this.#why);
+    const end = errorOfEnded(this.#why.reason, this.#why.kind);
     const isFinal = this.#members.length === 0 && end.code === Code.DataLoss;
     const error = isFinal ? end : new EtcdError(Code.Unavailable, LOST);
     for (const [id, call] of this.#calls) {

@@ -50,7 +50,7 @@ export const removalError = (kind) => new EtcdError(Code.Aborted, REMOVAL_TEXTS[
  * @param {ErrorKind} [kind]
  */
 export const endError = (reason, kind) =>
-  kind && isRemovalKind(kind) ? removalError(kind) : errorOfEnded(reason);
+  kind && isRemovalKind(kind) ? removalError(kind) : errorOfEnded(reason, kind);
 
 /**
  * The error for a refusal. It never lets a copy go, because it may be a relay's.

@@ -13,6 +13,7 @@
 import {
   BUNDLE_BYTES, BUNDLE_LENGTH_BYTES, BUNDLE_MARK, CloseCode, LARGE_BYTES, LINK_QUEUE_BYTES, REST_OFFER,
 } from '../generated/constants.js';
+import { restoreArchive } from './archive-restore.js';
 import { resumeDetector } from './resume.js';
 import { SocketState } from './socket-state.js';
 import { recordWaiting, waitsSince } from './waiting.js';
@@ -422,7 +423,7 @@ export class Host {
     if (sidecar && !joins && !invitation && this.#module.isNew(this.#options, disk)) {
       const store = new this.#module.Restore(this.#options, disk);
       try {
-        const token = await sidecar.restore(members.length === 1, store, waitsSince(disk.files()));
+        const token = await restoreArchive(sidecar, members.length === 1, store, waitsSince(disk.files()));
         if (token) this.#module.beginLog({ ...this.#options, token }, disk, store.finish());
         // Any other member may be about to join a cluster, so it checks while it runs.
         else if (members.length === 1 || isFirstOfAll) await sidecar.checkUnused();

@@ -67,7 +67,7 @@ export function member(openFiles, tell, openSidecar) {
         if (message.type === 'answer') tell(message);
         else if (message.type === 'report') tellIfElected(message.report);
         else if (message.type === 'left') end({ type: 'stopped' });
-        else if (message.reason && files?.loss) end({ ...message, type: 'failed', reason: files.loss, kind: undefined });
+        else if (message.reason && files?.loss) end({ ...message, type: 'failed', reason: files.loss, kind: 'DirectoryLost' });
         else if (message.reason) end({ ...message, type: 'failed' });
       });
       if (options.sleeps) upkeep = new Upkeep(host);

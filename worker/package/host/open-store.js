@@ -3,7 +3,7 @@
 import { abortable } from '../client/abortable.js';
 import { taking, limitArguments } from '../client/arguments.js';
 import { checkBackup } from '../client/backup-file.js';
-import { kindOfFileError } from '../client/error-kinds.js';
+import { kindOfFileError, kindOfText } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
 import { exportOf, prepend, signalOfFile, streamOf } from '../client/export.js';
 import { ADDRESS, CHECKED_LATER, FLAG } from '../client/option-types.js';
@@ -141,10 +141,12 @@ export const storeRestorer = (platform) =>
         // backup has been read or canceled.
         if (backup instanceof ReadableStream) backup.cancel().catch(() => {});
         if (error instanceof EtcdError) throw error;
+        // The caller's stream may fail with the text of an error that has come over a connection.
+        const kind = kindOfFileError(error) ?? kindOfText(error?.message ?? error);
         throw new EtcdError(
           Code.FailedPrecondition,
           `kvorum: the backup was not restored into ${dir}: ${error?.message ?? error}`,
-          { cause: error, kind: kindOfFileError(error) },
+          { cause: error, kind },
         );
       });
     },

@@ -1,7 +1,9 @@
 // Starts the members of a directory so that a failure leaves none of their folders locked.
 
-import { isRemovalKind, kindOfText } from '../client/error-kinds.js';
+import { isRemovalKind } from '../client/error-kinds.js';
 import { Code, EtcdError } from '../client/error.js';
+
+/** @import { ErrorKind } from '../index.js' */
 
 /**
  * @typedef {object} Member
@@ -39,9 +41,11 @@ export async function beginInDirectory(members, begin) {
  * The error for a start that has failed, or has ended in a halt.
  *
  * @param {string} reason
+ * @param {ErrorKind} [kind]
  */
-export function startError(reason, kind = kindOfText(reason)) {
-  if (!kind) return new Error(reason);
+export function startError(reason, kind) {
+  // Only a client that was open can lose its directory.
+  if (!kind || kind === 'DirectoryLost') return new Error(reason);
   const code = isRemovalKind(kind) ? Code.Aborted : Code.FailedPrecondition;
   return new EtcdError(code, reason, { kind });
 }
@@ -50,12 +54,10 @@ export function startError(reason, kind = kindOfText(reason)) {
  * The error of calls to members that have ended.
  *
  * @param {string} reason
+ * @param {ErrorKind} [kind]
  */
-export const errorOfEnded = (reason) =>
-  new EtcdError(
-    kindOfText(reason, Code.DataLoss) === 'DirectoryLost' ? Code.DataLoss : Code.Aborted,
-    reason,
-  );
+export const errorOfEnded = (reason, kind = 'Aborted') =>
+  new EtcdError(kind === 'DirectoryLost' ? Code.DataLoss : Code.Aborted, reason, { kind });
 
 /** @param {Member} member */
 const stop = (member) =>
