@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 
 import { kindOfText } from '../../worker/package/client/error-kinds.js';
+import { EtcdError } from '../../worker/package/client/error.js';
+import { hadNoEffect } from '../../worker/package/client/outcome.js';
 import { pageOf } from '../lib/manual.mjs';
 import { scene } from '../lib/scene.mjs';
 import { until } from '../lib/until.mjs';
@@ -53,7 +55,7 @@ test("a wrapped text keeps its kind, and a user's text gives none", () => {
   assert.equal(new kvorum.EtcdError(14, `the key ${text}`).kind, 'Unavailable');
 });
 
-test('a write is not applied if its error says so, whatever the code', async () => {
+test('a write is not applied if its error says so, whatever the code', () => {
   const outcomes = [
     [14, 'no member of cluster "a" is connected, so nothing was sent: open', 'NoMember', true],
     [14, 'member "1" disconnected before it answered; a write may', 'MemberLost', false],
@@ -65,10 +67,8 @@ test('a write is not applied if its error says so, whatever the code', async () 
     [8, 'etcdserver: too many requests', 'TooManyRequests', true],
   ];
   for (const [code, message, kind, notApplied] of outcomes) {
-    const fetch = async () => Response.json({ code, message }, { status: 503 });
-    const etcd = kvorum.connect('http://127.0.0.1:1', { fetch });
-    await assert.rejects(etcd.put('key', ''), { kind, notApplied });
-    await etcd.close();
+    const error = new EtcdError(code, message);
+    assert.deepEqual([error.kind, hadNoEffect(error)], [kind, notApplied]);
   }
 });
 

@@ -159,26 +159,16 @@ test('a swap leaves a connection that a load balancer keeps with another process
   assert.equal((await etcd.txn(PUTS_K)).succeeded, false);
 });
 
-test('a process that has just started may have refused the copy of an applied write', async () => {
-  const messages = [
-    'no member of cluster "a" is here, so nothing was sent',
-    'etcdserver: no leader',
-  ];
-  for (const [userAgent, notApplied] of [
-    ['Mozilla/5.0', false],
-    ['Node.js/22', true],
+test('after a failover, a refusal may be that of the copy of an applied write', async () => {
+  for (const [code, message, kind] of [
+    [14, 'no member of cluster "a" is here, so nothing was sent', 'NoMember'],
+    [14, 'etcdserver: no leader', 'NoLeader'],
+    [15, 'etcdserver: corrupt cluster', 'Corrupt'],
   ]) {
-    const undo = asRuntime(userAgent);
-    try {
-      for (const message of messages) {
-        const fetch = async () => Response.json({ code: 14, message }, { status: 503 });
-        const etcd = kvorum.connect('http://127.0.0.1:1', { fetch });
-        await assert.rejects(etcd.put('key', ''), { code: 14, notApplied });
-        await assert.rejects(etcd.delete('key', { prevKv: true }), { code: 14, notApplied });
-        await etcd.close();
-      }
-    } finally {
-      undo();
-    }
+    const fetch = async () => Response.json({ code, message }, { status: 503 });
+    const etcd = kvorum.connect('http://127.0.0.1:1', { fetch });
+    await assert.rejects(etcd.put('key', ''), { kind, notApplied: false });
+    await assert.rejects(etcd.delete('key', { prevKv: true }), { kind, notApplied: false });
+    await etcd.close();
   }
 });

@@ -10,8 +10,9 @@ import { ALIVE, HEARTBEAT, PING, Pulse } from './pulse.js';
 import { bodyOf } from './request-id.js';
 import { refusal, withRetryAfter } from './retries.js';
 import { withSignals } from './signals.js';
+import { doubtRefusal } from './outcome.js';
 import { Health, Watchdog, isRepeatable } from './stalls.js';
-import { Swaps, doubtRefusal, isSwap } from './swaps.js';
+import { Swaps, isSwap } from './swaps.js';
 import { REAL_TIME } from './time.js';
 
 // Codes of HTTP for whoever answers without etcd's JSON, such as a proxy.

@@ -22,6 +22,17 @@ export const hadNoEffect = (error) =>
       (REFUSAL_CODES.includes(error.code) && !UNCERTAIN_KINDS.includes(error.kind))));
 
 /**
+ * Throws the error of a call over HTTP. A runtime, a proxy or the caller's `fetch` may have sent it
+ * twice, and a failover between the two refuses the copy of a write that was applied.
+ *
+ * @param {any} error
+ */
+export function doubtRefusal(error) {
+  const isOfFailover = REFUSAL_KINDS.includes(error?.kind) && !isKind(error, 'Offline');
+  throw isOfFailover ? withOutcome(error, false) : error;
+}
+
+/**
  * Whether a write was refused for a temporary reason, so that a retry may succeed.
  *
  * @param {unknown} error

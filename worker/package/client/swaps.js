@@ -10,8 +10,7 @@
 //         ▼                                  ▼                              nothing is repeated
 //       answer                             answer
 
-import { isKind } from './error-kinds.js';
-import { hadNoEffect, unknownOutcome, withOutcome } from './outcome.js';
+import { hadNoEffect, unknownOutcome } from './outcome.js';
 import { newId } from './request-id.js';
 
 /**
@@ -43,18 +42,6 @@ const ELSEWHERE = 'kvorum: this request has reached another member or process th
  */
 const runtimeRepeats = () =>
   globalThis.navigator && !/^(Node|Cloudflare)/.test(navigator.userAgent);
-
-/**
- * Throws the error of a call. A process that has just started has no member or no leader, and it
- * may have refused the runtime's copy of a write that its predecessor has applied.
- *
- * @param {unknown} error
- */
-export function doubtRefusal(error) {
-  throw runtimeRepeats() && isKind(error, 'NoMember', 'NoLeader')
-    ? withOutcome(error, false)
-    : error;
-}
 
 /** @param {any} branch */
 const writes = (branch) =>
