@@ -15,7 +15,7 @@ const LOAD_MAX: usize = 1_255_000;
 /// Path prefixes of the files that a first visit does not load. They serve lessons, the terminal,
 /// the console, the Lab, embedding, the manual, backups, old data formats, archives, a page
 /// without a hub, or the previews of links. Or they are part of `browser.js` or `page.css`.
-const ON_DEMAND: [&str; 33] = [
+const ON_DEMAND: [&str; 32] = [
     "docs/",
     "lessons/",
     "assets/building.js",
@@ -35,7 +35,6 @@ const ON_DEMAND: [&str; 33] = [
     "assets/viewer.js",
     "constants.js",
     "convert.js",
-    "error-",
     "folder.js",
     "host.js",
     "kvorum_worker.js",
